@@ -108,7 +108,7 @@ fn parts(names: &[String], prefix: &str) -> Vec<BackupPart> {
 
 /// Summarises the comparison of the members with the manifest `name`. `is_compared` says whether any rule set
 /// made that comparison.
-pub(crate) fn comparison(name: String, is_compared: bool, findings: &[Finding]) -> Comparison {
+pub(crate) fn manifest_comparison(name: String, is_compared: bool, findings: &[Finding]) -> Comparison {
     let is_about_members = |finding: &Finding| ["checksum", "postgres", "limit"].contains(&finding.code.area());
     let about_members = || findings.iter().filter(|finding| is_about_members(finding));
     let has_error =

@@ -12,7 +12,7 @@ use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
 
 use crate::archive::wrong_suffix;
-use crate::backup_manifest::comparison;
+use crate::backup_manifest::manifest_comparison;
 use crate::compare::Record;
 use crate::grading::Grading;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
@@ -25,7 +25,7 @@ use crate::verifier::Verified;
 /// An archive that was read, but has no verdict yet.
 #[derive(Default)]
 pub(crate) struct ReadArchive {
-    pub(crate) outcome: ReadOutcome,
+    pub(crate) read_outcome: ReadOutcome,
     /// The results for the members. It is `None` if there was no tar, or if its content cannot be trusted.
     pub(crate) verified: Option<Verified>,
     pub(crate) file_name: Option<String>,
@@ -53,32 +53,41 @@ impl ReadArchive {
     /// Applies the rules, collects all findings and decides the verdict.
     pub(crate) fn conclude(mut self, options: &VerifyOptions) -> Outcome {
         let mut verified = self.verified.take().unwrap_or_default();
-        let format = self.outcome.summary.map(|summary| match self.outcome.is_directory {
+        let format = self.read_outcome.summary.map(|summary| match self.read_outcome.is_directory {
             true => Format::Folder,
             false => summary.format,
         });
         self.correct_sizes_and_secrets(&mut verified);
 
-        let facts = self.outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
+        // Finish the rules. Only now is it known which rule sets apply.
+        let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
         let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
-        let is_applied = |set: &&RuleSet| evaluation.rule_sets.iter().any(|applied| applied.id == set.id());
-        let applied: Vec<&RuleSet> = options.rules.iter().map(|set| &**set).filter(is_applied).collect();
+        let applied = applied_rule_sets(&evaluation, options);
 
-        let mut lowered = applied.iter().flat_map(|set| set.lowered_severities());
+        // Collect the findings, and give each its final severity.
         let grading = Grading {
             format,
             is_complete: facts.is_complete,
             is_in_use: self.in_use.is_some(),
-            allows_zeros_at_end: lowered.any(|(code, _)| code == &code::TAR_ZEROS_AT_END),
+            allows_zeros_at_end: applied.iter().any(|set| allows_zeros_at_end(set)),
         };
-        let mut settings = RelaxedChecks::new(options);
+        let mut relaxed_checks = RelaxedChecks::new(options);
         let ungraded = self.take_findings(&verified, &mut evaluation, options);
-        let findings = final_findings(ungraded, &grading, &mut settings, options);
+        let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
-        let read = self.outcome;
-        let is_compared = applied.iter().any(|set| set.compares_checksums());
+        // List the settings that made the checks weaker.
+        let mut relaxed = relaxed_checks.finish(&evaluation.rule_sets);
+        relaxed.extend(self.excluded.iter().map(|pattern| format!("{} excluded", escaped_short(pattern.as_bytes()))));
+
+        // List the files that the archive was compared with.
+        let read = self.read_outcome;
         let mut compared = read.records.comparisons;
-        compared.extend(self.manifest.map(|name| comparison(name, is_compared, &findings)));
+        if let Some(manifest_name) = self.manifest {
+            let rules_compare_checksums = applied.iter().any(|set| set.compares_checksums());
+            compared.push(manifest_comparison(manifest_name, rules_compare_checksums, &findings));
+        }
+
+        // List the layers. The innermost one also stores how many members were checked.
         let mut layers = layers(read.layers, format);
         if format.is_some()
             && let Some(innermost) = layers.last_mut()
@@ -86,8 +95,6 @@ impl ReadArchive {
             verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
             verified.counts.store_in(innermost);
         }
-        let mut relaxed = settings.finish(&evaluation.rule_sets);
-        relaxed.extend(self.excluded.iter().map(|pattern| format!("{} excluded", escaped_short(pattern.as_bytes()))));
 
         #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
         let mut outcome = Outcome {
@@ -120,7 +127,7 @@ impl ReadArchive {
 
     /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.
     fn correct_sizes_and_secrets(&mut self, verified: &mut Verified) {
-        let read = &mut self.outcome;
+        let read = &mut self.read_outcome;
         verified.secrets.encrypted = read.summary.is_some() && read.is_encrypted();
         if read.is_directory {
             // Secrets are not reported for a directory, because the program that owns it needs them there.
@@ -134,26 +141,26 @@ impl ReadArchive {
 
     /// Gathers the findings of all stages.
     fn take_findings(&mut self, verified: &Verified, rules: &mut Evaluation, options: &VerifyOptions) -> Vec<Finding> {
-        let is_intact =
-            self.outcome.is_complete() && self.outcome.all_findings().all(|finding| finding.severity < Severity::Error);
+        let is_intact = self.read_outcome.is_complete()
+            && self.read_outcome.all_findings().all(|finding| finding.severity < Severity::Error);
         let about_archive = [
             self.unused_secret(verified, rules),
-            self.file_name.as_ref().and_then(|name| wrong_suffix(name, &self.outcome.layers)),
+            self.file_name.as_ref().and_then(|name| wrong_suffix(name, &self.read_outcome.layers)),
             self.nothing_to_restore(verified, rules, options),
             self.unapplied_log(rules),
         ];
 
         let in_use = self.in_use.take().map(|message| Finding::new(&code::SOURCE_CHANGED, Location::whole(), message));
         let mut findings = Vec::from_iter(in_use);
-        for layer in &mut self.outcome.layers {
+        for layer in &mut self.read_outcome.layers {
             findings.append(&mut layer.findings);
         }
-        findings.append(&mut self.outcome.findings);
+        findings.append(&mut self.read_outcome.findings);
         findings.append(&mut rules.findings);
-        let has_members = self.outcome.summary.is_some_and(|summary| summary.format != Format::File);
+        let has_members = self.read_outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {
             if is_intact && has_members {
-                offer_to_skip(&mut finding, self.outcome.is_directory);
+                offer_to_skip(&mut finding, self.read_outcome.is_directory);
             }
             findings.push(finding);
         }
@@ -166,41 +173,33 @@ impl ReadArchive {
     fn unused_secret(&self, verified: &Verified, rules: &Evaluation) -> Option<Finding> {
         let is_reported = rules.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED);
         let is_relevant = !rules.rule_sets.is_empty() && !is_reported && !verified.has_encrypted_members;
-        if is_relevant { self.outcome.unused_secret() } else { None }
+        if is_relevant { self.read_outcome.unused_secret() } else { None }
     }
 
     /// Reports an archive from which no data could be restored.
     fn nothing_to_restore(&self, verified: &Verified, rules: &Evaluation, options: &VerifyOptions) -> Option<Finding> {
-        let MemberCounts { entries, files, directories, links, others, content_bytes } = verified.inventory;
-        let is_incremental = self.outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
+        let MemberCounts { entries, directories, links, others, .. } = verified.inventory;
+        let is_incremental = self.read_outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
         if entries == 0 || is_incremental || verified.has_data || others > 0 {
             return None;
         }
-        // If the rules of a product apply, they decide which members must have content.
-        let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
-        let is_of_unknown_product = self.outcome.is_complete() && !options.rules.is_empty() && !has_product;
-        let message = if directories == entries {
-            "it has directories, and nothing in them"
-        } else if !is_of_unknown_product {
-            return None;
-        } else if files == 0 {
-            "it has only links, and not the files that they point to"
-        } else if content_bytes == 0 {
-            "all files in it are empty"
-        } else {
-            "no file in it has usable content: each is empty, has only zeros, or is not what its name says"
-        };
 
-        // An archive without data normally fails. With `--rules none`, it does not, because the user asks only about
-        // damage. With `--allow-unknown`, it fails unless the user has set a severity for this finding.
-        let must_be_backup = match options.selection {
-            RuleSelection::Auto => true,
-            RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
-            RuleSelection::Named => false,
-        };
-        // A single link usually means that tar was pointed at a symbolic link and did not follow it. Several links may
-        // be a legitimate backup of a directory of links.
-        let is_failure = is_of_unknown_product && must_be_backup && links <= 1;
+        // The rules of a known product decide which members must have content. Such an archive is therefore reported
+        // here only if it has nothing but directories.
+        let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
+        let is_of_unknown_product = self.read_outcome.is_complete() && !options.rules.is_empty() && !has_product;
+        let has_only_directories = directories == entries;
+        let is_reported = is_of_unknown_product || has_only_directories;
+        if !is_reported {
+            return None;
+        }
+
+        // Several links may be a legitimate backup of a directory of links. A single link usually means that tar was
+        // pointed at a symbolic link and did not follow it.
+        let may_be_backup_of_links = links > 1;
+        // The finding is raised to an error only for an unknown product.
+        let is_failure = is_of_unknown_product && requires_data(options) && !may_be_backup_of_links;
+        let message = describe_missing_data(&verified.inventory);
         let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), message);
         Some(if is_failure { finding.with_severity(Severity::Error) } else { finding })
     }
@@ -213,15 +212,52 @@ impl ReadArchive {
     }
 }
 
+/// Returns the rule sets in `options` that turned out to apply to the archive.
+fn applied_rule_sets<'o>(evaluation: &Evaluation, options: &'o VerifyOptions) -> Vec<&'o RuleSet> {
+    let is_applied = |set: &&RuleSet| evaluation.rule_sets.iter().any(|applied| applied.id == set.id());
+    options.rules.iter().map(|set| &**set).filter(is_applied).collect()
+}
+
+/// Whether a rule set declares that extra zeros at the end of a tar are normal for its product.
+fn allows_zeros_at_end(set: &RuleSet) -> bool {
+    set.lowered_severities().any(|(code, _)| code == &code::TAR_ZEROS_AT_END)
+}
+
+/// Explains why an archive with these members has nothing to restore.
+fn describe_missing_data(members: &MemberCounts) -> &'static str {
+    if members.directories == members.entries {
+        "it has directories, and nothing in them"
+    } else if members.files == 0 {
+        "it has only links, and not the files that they point to"
+    } else if members.content_bytes == 0 {
+        "all files in it are empty"
+    } else {
+        "no file in it has usable content: each is empty, has only zeros, or is not what its name says"
+    }
+}
+
+/// Whether the options require that an archive of an unknown product contains data.
+fn requires_data(options: &VerifyOptions) -> bool {
+    match options.selection {
+        // This is the default, in which the archive must be a backup.
+        RuleSelection::Auto => true,
+        // The user named the rule sets, so only they decide. For example, `--rules none` names the set that checks
+        // only for damage.
+        RuleSelection::Named => false,
+        // `--allow-unknown` selects this. Data is still required, unless the user has set a severity for the finding.
+        RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
+    }
+}
+
 /// Grades the findings, limits their number for each code, and sorts them by location.
 fn final_findings(
     ungraded: Vec<Finding>,
     grading: &Grading,
-    settings: &mut RelaxedChecks<'_>,
+    relaxed_checks: &mut RelaxedChecks<'_>,
     options: &VerifyOptions,
 ) -> Vec<Finding> {
     let mut capped = CappedFindings::new(options.read.limits.findings_per_code);
-    capped.extend(ungraded.into_iter().map(|finding| grading.grade(finding, settings)));
+    capped.extend(ungraded.into_iter().map(|finding| grading.grade(finding, relaxed_checks)));
 
     let mut findings = capped.finish(&Location::whole());
     sort_by_location(&mut findings);

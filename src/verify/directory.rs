@@ -41,8 +41,8 @@ pub(crate) struct PackedDirectory {
 const MAX_RECORD_DEPTH: usize = 2;
 
 impl PackedDirectory {
-    /// Recognises a directory by the names in it, using the built-in rules and `user_rules`. If it contains nothing but
-    /// one subdirectory, that subdirectory is tried as well.
+    /// Recognises a directory by the names in it, using the built-in rules and `user_rules`. If the directory is not
+    /// recognised and contains nothing but one subdirectory, that subdirectory is tried instead.
     pub(crate) fn at(path: &ArchivePath, user_rules: &[Arc<RuleSet>]) -> io::Result<Option<Self>> {
         if !path.is_directory() {
             return Ok(None);
@@ -57,11 +57,7 @@ impl PackedDirectory {
                 !child.is_directory && !directory.has_part(&child.name) && is_backup()
             };
             let separate_backups = children.iter().filter(is_separate_backup).map(|child| child.path.clone()).collect();
-            let is_record = |child: &Child| !child.is_directory && records::is_record(&child.path);
-            let has_records = children.iter().any(|child| {
-                is_record(child)
-                    || (child.is_directory && child.path.children().is_ok_and(|files| files.iter().any(is_record)))
-            });
+            let has_records = has_records(&children);
             return Ok(Some(Self { path: path.clone(), prefix, separate_backups, has_records }));
         }
         match children.as_slice() {
@@ -153,6 +149,14 @@ impl PackedDirectory {
             }
         }
     }
+}
+
+/// Whether a checksum file, receipt or signature is among the `children` of a directory, or one level below them.
+fn has_records(children: &[Child]) -> bool {
+    let is_record = |child: &Child| !child.is_directory && records::is_record(&child.path);
+    let contains_record =
+        |child: &Child| child.is_directory && child.path.children().is_ok_and(|files| files.iter().any(is_record));
+    children.iter().any(|child| is_record(child) || contains_record(child))
 }
 
 /// Applies the user's exclusions to the paths in a packed directory.

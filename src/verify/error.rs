@@ -59,7 +59,8 @@ impl fmt::Debug for Error {
 pub struct Damaged {
     /// The archive's name.
     pub archive: String,
-    /// All findings about the archive. The list is empty if reading stopped before the end.
+    /// All findings about the archive, including those about a truncation. The list is empty if the caller's
+    /// [`Sink`](veritar_archive::Sink) stopped the walk early, because the layers were then never checked.
     pub findings: Vec<Finding>,
 }
 

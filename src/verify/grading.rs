@@ -22,8 +22,8 @@ pub(crate) struct Grading {
 }
 
 impl Grading {
-    pub(crate) fn grade(&self, finding: Finding, settings: &mut RelaxedChecks<'_>) -> Finding {
-        let finding = settings.apply_severity(finding);
+    pub(crate) fn grade(&self, finding: Finding, relaxed_checks: &mut RelaxedChecks<'_>) -> Finding {
+        let finding = relaxed_checks.apply_severity(finding);
         if self.is_irrelevant(finding.code) { finding.with_severity(Severity::Info) } else { finding }
     }
 

@@ -21,7 +21,7 @@ use crate::reader::ArchiveReader;
 /// The capacity of the queue. It is large enough that neither thread has to wait for every single event.
 const QUEUED_EVENTS: usize = 64;
 
-/// A member of an archive, which also reads its content. Content that the caller does not read is skipped.
+/// A member of an archive. It implements [`Read`] for its content. Content that the caller does not read is skipped.
 pub struct Member<'a> {
     /// The path as stored in the archive. Use [`normalized`](veritar_core::normalized) before comparing paths.
     pub path: Vec<u8>,

@@ -143,6 +143,7 @@ impl Reading {
                         return Err(Error::Input { archive, error });
                     };
                     let mut result = walked?;
+                    // Without a summary, there was no tar in which to look for the member.
                     result.add_finding(|extractor, outcome| {
                         if outcome.summary.is_some() { extractor.finding(&member, outcome) } else { None }
                     });

@@ -97,6 +97,7 @@ impl ObjectTar<'_> {
         }
         Ok(())
     }
+
     /// Writes the header of an object, and those of new directories above it.
     fn begin(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
         let slash: &[u8] = if prefix.is_empty() { b"" } else { b"/" };

@@ -235,7 +235,8 @@ impl ArchiveReader {
         self.is_by_duplicity
     }
 
-    /// Returns the next bytes of the content without consuming them. It returns none if the layers could not be opened.
+    /// Returns the next bytes of the content without consuming them. The slice is empty if the layers could not be
+    /// opened.
     pub(crate) fn peek(&mut self, wanted: usize) -> Result<&[u8], Error> {
         let Some(stack) = &mut self.stack else { return Ok(&[]) };
         stack.layer.peek(wanted).map_err(|error| Error::Input { archive: self.outcome.archive.clone(), error })
@@ -331,8 +332,8 @@ impl ArchiveReader {
             ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
             ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
             _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
-            // duplicity writes no regular end marker. That is only tolerated inside a layer, because the layer then
-            // detects a truncation.
+            // The backup program duplicity writes no regular end marker. That is only tolerated inside a layer, because
+            // the layer then detects a truncation.
             _ if self.is_by_duplicity && !stack.formats.is_empty() => {
                 walk_open_ended_tar(&mut *stack.layer, options, &mut collector)
             }

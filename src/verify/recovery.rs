@@ -18,7 +18,8 @@ use crate::verification::VerifyOptions;
 /// Up to this size, the repair is tried in memory. A larger archive gets a recommendation with a caveat instead.
 const MAX_TRIAL_BYTES: u64 = 32 << 20;
 
-/// The findings in these areas are about what was backed up, so they also occur in undamaged archives.
+/// An *area* is the part of a finding code before the slash. The findings in these areas are about the data that was
+/// backed up, so they also occur in undamaged archives.
 const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 
 /// Adds a finding that says whether a repair is possible, if `archive` may be damaged and has PAR2 files. The PAR2
@@ -30,18 +31,8 @@ pub(crate) fn add_finding(
     directories: &FolderChecksums,
     options: &VerifyOptions,
 ) {
-    let is_damage = |finding: &Finding| {
-        let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
-        // An unrecognised format counts as damage, because the first bytes of the archive may be lost.
-        (is_failure && !CONTENT_AREAS.contains(&finding.code.area())) || finding.code == &code::SOURCE_UNRECOGNISED
-    };
-    // If the archive matches all its recorded digests, it has not changed since it was written, and PAR2 cannot help.
-    // A PostgreSQL manifest is ignored here, because it covers only the members.
-    let from_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
-    let mut results = from_file.filter_map(|comparison| comparison.agrees).peekable();
-    let is_unchanged = results.peek().is_some() && results.all(|agrees| agrees);
-    if !outcome.findings.iter().any(is_damage) || is_unchanged || archive.is_directory() || !archive.can_be_read_again()
-    {
+    let may_be_damaged = outcome.findings.iter().any(is_damage) && !matches_all_records(outcome);
+    if !may_be_damaged || archive.is_directory() || !archive.can_be_read_again() {
         return;
     }
 
@@ -52,6 +43,22 @@ pub(crate) fn add_finding(
         Err(error) => (&code::SOURCE_NOT_REPAIRABLE, error.to_string()),
     };
     outcome.add_finding(Finding::new(code, Location::whole(), message), options);
+}
+
+/// Whether a finding may be caused by damage to the archive file.
+fn is_damage(finding: &Finding) -> bool {
+    let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+    // An unrecognised format counts as damage, because the first bytes of the archive may be lost.
+    (is_failure && !CONTENT_AREAS.contains(&finding.code.area())) || finding.code == &code::SOURCE_UNRECOGNISED
+}
+
+/// Whether the archive file has recorded digests and matches all of them. The file has then not changed since it was
+/// written, and PAR2 cannot help.
+fn matches_all_records(outcome: &Outcome) -> bool {
+    // A PostgreSQL manifest is ignored, because it covers only the members.
+    let about_file = outcome.compared.iter().filter(|comparison| !comparison.with.ends_with(POSTGRES_MANIFEST));
+    let mut results = about_file.filter_map(|comparison| comparison.agrees).peekable();
+    results.peek().is_some() && results.all(|agrees| agrees)
 }
 
 /// Whether the checksums of the layers are right, and all errors are about the content of members.

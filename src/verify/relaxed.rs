@@ -44,10 +44,16 @@ impl<'a> RelaxedChecks<'a> {
                 continue;
             }
             let file = escaped(set.file_name().as_bytes());
-            // A user's rule set replaces a built-in one if it has the same ID, or if it won over another set that also
-            // matches. Sets that were selected by name never competed, so their product is tested instead.
-            let is_of_known_product = || options.selection != RuleSelection::Named || is_known_product(set.product());
-            if built_in.is_some() || (!applied.is_only_match && is_of_known_product()) {
+            // A user's rule set can replace a built-in one in two ways. It has the same ID, or it displaces another
+            // set that would have applied. Sets that the user selected by name never compete with others, so they
+            // only count as displacing one if veritar has rules for their product.
+            let has_built_in_id = built_in.is_some();
+            let is_named = options.selection == RuleSelection::Named;
+            let displaces_other_set = || match is_named {
+                true => !applied.is_only_match && is_known_product(set.product()),
+                false => !applied.is_only_match,
+            };
+            if has_built_in_id || displaces_other_set() {
                 relaxed.push(format!("rules of {file} replace the built-in ones"));
             }
             relaxed.extend(set.lowered_severities().map(|lowered| format!("{} by {file}", describe_lowering(lowered))));

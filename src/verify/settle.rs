@@ -201,8 +201,8 @@ impl ComparedRecords {
         self.comparisons.iter().find_map(|comparison| comparison.backup_time)
     }
 
-    /// Calls `compare` for each record. If any digest matches, a mismatch in a directory-wide list is not reported as
-    /// a finding, because that list is probably outdated.
+    /// Calls `compare` for each record. If the archive matches the digest in any record, a mismatch with a
+    /// directory-wide list such as `SHA256SUMS` is not reported as a finding, because that list is probably outdated.
     pub(crate) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
         let mut compared = Self::default();
         let results: Vec<(Comparison, Vec<Finding>)> = records.iter().map(compare).collect();
@@ -267,7 +267,7 @@ impl ReadOutcome {
         self.findings.push(Finding::new(&code::OPENPGP_UNSIGNED, Location::whole(), message));
     }
 
-    /// Whether any layer is encrypted, or encryption does not apply to this input.
+    /// Whether any layer is encrypted. This is also true for an input that needs no encryption, such as a directory.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.encryption == RequiredEncryption::NotApplicable || self.layers.iter().any(|layer| layer.encrypted)

@@ -74,8 +74,8 @@ fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(St
         return names.into_iter().map(|name| (name.clone(), name.into_bytes())).collect();
     };
 
-    // A database file is read as a single member with a fixed path. The rules ask for its log by that path plus a
-    // suffix such as `-wal`, so the suffix must be appended to the real file name.
+    // The rules know a database file only by a fixed member path, and ask for its log by that path plus a suffix such
+    // as `-wal`. The suffix is therefore moved to the real file name, which gives `shop.db-wal` for `shop.db`.
     let archive_name = archive.file_name().unwrap_or_default();
     let only_top_level_name = evaluator.only_top_level_name();
     let file_name = |path: &[u8]| match only_top_level_name.and_then(|member| path.strip_prefix(member)) {

@@ -84,7 +84,7 @@ pub fn verify(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Outcome, Error> {
-    Ok(read(archive.into(), options, secrets, MemberDigests::Discard)?.conclude(options))
+    Ok(read_with_sidecars(archive.into(), options, secrets, MemberDigests::Discard)?.conclude(options))
 }
 
 /// Like [`verify()`], but also returns the [`hashes`](ReadOptions::hashes) of all members, without reading the archive
@@ -97,7 +97,7 @@ pub fn verify_with_digests(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<(Outcome, Vec<MemberDigest>), Error> {
-    let mut read = read(archive.into(), options, secrets, MemberDigests::Keep)?;
+    let mut read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Keep)?;
     let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
     Ok((read.conclude(options), members.unwrap_or_default()))
 }
@@ -110,7 +110,7 @@ pub(crate) enum MemberDigests {
 }
 
 /// Reads an archive and its sidecar files, or a directory that is one backup.
-fn read(
+fn read_with_sidecars(
     archive: Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
@@ -178,10 +178,10 @@ fn read_without_sidecars(
     let mut read = read_opened(reader, options, secrets, manifest.as_ref(), member_digests)?;
 
     if let Some(now) = options.read.now {
-        read.outcome.records.discard_future_times(now);
+        read.read_outcome.records.discard_future_times(now);
     }
     if let Some(evaluator) = read.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
-        if let Some(time) = backup_time.or(read.outcome.records.backup_time()) {
+        if let Some(time) = backup_time.or(read.read_outcome.records.backup_time()) {
             evaluator.set_backup_time(time);
         }
         if evaluator.needs_unlock_key() {
@@ -229,7 +229,7 @@ pub(crate) fn read_opened(
     }
 
     let (outcome, verified) = reader.walk(verifier)?.try_map(Verifier::finish)?.settle().into_parts();
-    Ok(ReadArchive { outcome, verified, ..ReadArchive::default() })
+    Ok(ReadArchive { read_outcome: outcome, verified, ..ReadArchive::default() })
 }
 
 /// Chooses the rule sets for an archive.
@@ -260,14 +260,14 @@ pub fn verify_inside(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Outcome>, Error> {
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
-    // Only the outermost archive is a file, so only its outcome gets this location.
+    // Only the outermost archive is a file. The loop below therefore passes this location to the first outcome alone.
     let mut location = archive.location.clone();
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
-    let mut innermost = innermost.map(|archive| read(archive, options, secrets, MemberDigests::Discard));
+    let mut innermost = innermost.map(|archive| read_with_sidecars(archive, options, secrets, MemberDigests::Discard));
     // An error in an outer archive is returned first, because it also explains why the inner one ended early.
     let mut outer = outer.finish()?;
     if let Some(Ok(innermost)) = &mut innermost {
-        share_protection(&mut outer, &mut innermost.outcome);
+        share_protection(&mut outer, &mut innermost.read_outcome);
     }
 
     let mut outcomes = Vec::with_capacity(outer.len() + 1);
@@ -279,7 +279,13 @@ pub fn verify_inside(
         }
         let verified =
             content.map(|content| Verified { inventory: content.inventory, has_data: true, ..Verified::default() });
-        let archive = ReadArchive { outcome, verified, file_name, location: location.take(), ..ReadArchive::default() };
+        let archive = ReadArchive {
+            read_outcome: outcome,
+            verified,
+            file_name,
+            location: location.take(),
+            ..ReadArchive::default()
+        };
         outcomes.push(archive.conclude(options));
         if !is_member_read {
             return Ok(outcomes);

@@ -17,11 +17,11 @@ use super::{RecordContent, RecordedDigest};
 pub enum ChecksumScope {
     /// A list such as `SHA256SUMS`, which covers a directory. Only lines with the path of the archive apply.
     Directory,
-    /// A list that covers a directory, but was written from the parent directory before this one was renamed. The
-    /// [directory](ChecksumList::common_directory) that all its names begin with is ignored.
+    /// A directory-wide list whose names begin with an earlier name of its directory. For example, `new/SHA256SUMS`
+    /// lists `old/a.tar`. This [common directory](ChecksumList::common_directory) is ignored.
     RenamedDirectory,
-    /// A file such as `NAME.sha256`. If it has a single digest, that applies whatever file name it states, because the
-    /// archive may have been renamed.
+    /// A file such as `NAME.sha256`. If it has a single digest, the file name next to that digest is ignored, because
+    /// the archive may have been renamed.
     Archive,
     /// A file given with `--checksums`. A matching file name is enough, because the list may come from anywhere.
     Given,
@@ -111,7 +111,8 @@ impl ChecksumList {
         directories.all(|other| other == Some(directory)).then_some(directory)
     }
 
-    /// Looks up the checksums of the archive that has these absolute paths.
+    /// Looks up the checksums of an archive. `paths` are the absolute spellings of its path, with and without symbolic
+    /// links resolved.
     pub(super) fn find(&self, paths: &[PathBuf], scope: ChecksumScope) -> RecordContent {
         let paths: Vec<PathBuf> = paths
             .iter()
@@ -131,8 +132,8 @@ impl ChecksumList {
         }
     }
 
-    /// Explains why the list cannot be trusted to omit the archive, although no line matches it. For example, a name in
-    /// the list may be garbled. Returns `None` if the list is clearly about other files.
+    /// Explains why the list may be meant to cover the archive, although no line matches. For example, a name in the
+    /// list may be garbled. Returns `None` if the list is clearly about other files.
     fn reason_for_doubt(&self, paths: &[PathBuf]) -> Option<String> {
         if self.lines.is_empty() {
             return Some("it has no SHA-256 checksums".to_owned());

@@ -1,7 +1,8 @@
 //! Compares an archive file with its recorded digests and detached signatures. The submodule `members` compares the
 //! members of two archives.
 //!
-//! A matching digest rules out bit rot. Only a signature also rules out that an attacker replaced both the file and its
+//! Each source of digests or signatures, such as a receipt or a checksum file, is represented by a [`Record`]. A
+//! matching digest rules out bit rot. Only a signature also rules out that an attacker replaced both the file and its
 //! digest.
 
 mod checksums;

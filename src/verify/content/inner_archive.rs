@@ -96,7 +96,8 @@ pub(super) struct InnerArchive {
     pub(super) options: Arc<InnerOptions>,
     /// The member's share in the budget of the outermost file.
     pub(super) budget: Budget,
-    /// How many bytes to return in [`MemberResult::decoded_start`]. None are returned for an archive, database or dump.
+    /// The number of bytes to return in [`MemberResult::decoded_start`]. It is ignored for an archive, database or
+    /// dump.
     pub(super) wanted_decoded_bytes: usize,
     /// The memory that may still be used to apply SQLite logs to their databases inside this member.
     pub(super) sqlite_log_bytes: u64,
@@ -132,8 +133,9 @@ impl InnerArchive {
             return self.verify_container(reader, kind, secrets);
         }
 
-        // Many formats begin with a compressed stream and continue with something else. Only a suffix such as `.gz`
-        // shows that the member is just a compressed file.
+        // The decoded content is not a backup. Many formats begin with a compressed stream and continue with something
+        // else, which would look like damage to the layer. The check therefore only continues if a suffix such as `.gz`
+        // shows that the member is just a compressed file, or if the content is empty.
         let may_be_other_format = !name.has_layer_suffix() && kind != ContentKind::Empty;
         if self.kind == ContentKind::PossibleLayer || may_be_other_format {
             return Ok(MemberResult::with_data());
@@ -180,15 +182,15 @@ impl InnerArchive {
         }
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
         let read = read_opened(reader, options, secrets, None, MemberDigests::Discard)?;
-        let is_encrypted = read.outcome.layers.iter().any(|layer| layer.encrypted)
+        let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let outcome = read.conclude(options);
 
         let is_about_no_data = |finding: &Finding| [&code::TAR_NO_FILES, &code::TAR_NO_MEMBERS].contains(&finding.code);
         let has_data = !outcome.findings.iter().any(is_about_no_data);
         let not_checked = outcome.content_counts().map_or(0, |counts| counts.not_checked);
-        let mut result = MemberResult { has_data, is_encrypted, ..MemberResult::default() };
-        result.counts = ContentCounts { checked: 1, not_checked };
+        let counts = ContentCounts { checked: 1, not_checked };
+        let mut result = MemberResult { has_data, is_encrypted, counts, ..MemberResult::default() };
 
         // Each finding is dropped, or becomes a fault of the member: either damage, or a sign that files are missing.
         let mut damage = Vec::new();
@@ -208,7 +210,8 @@ impl InnerArchive {
 
             let is_certain = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
             let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
-            if !is_certain && !is_single_file {
+            let is_inconclusive_archive = !is_certain && !is_single_file;
+            if is_inconclusive_archive {
                 // The inner archive is inconclusive, for example for lack of a key, so it counts as not checked.
                 result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
             } else if is_damage {
@@ -228,9 +231,9 @@ impl InnerArchive {
 
 /// Combines the result for decoded content with the findings of the layers around it. If a layer is damaged or could
 /// not be opened, the result for the content is discarded.
-fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
-    let is_encrypted = layers.layers.iter().any(|layer| layer.encrypted);
-    let errors = || layers.all_findings().filter(|finding| finding.severity == Severity::Error);
+fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
+    let is_encrypted = read.layers.iter().any(|layer| layer.encrypted);
+    let errors = || read.all_findings().filter(|finding| finding.severity == Severity::Error);
     let damage: Vec<Finding> = errors().filter(|finding| finding.code.on_error == OnError::Fail).cloned().collect();
     let mut result = match errors().next() {
         // The layers are intact, so the member counts as checked unless its content was already counted.
@@ -248,7 +251,7 @@ fn with_layers(content: MemberResult, layers: ReadOutcome) -> MemberResult {
         }
     };
     if result.content.is_none() {
-        let warnings = layers.all_findings().filter(|finding| LOSS_WARNINGS.contains(&finding.code));
+        let warnings = read.all_findings().filter(|finding| LOSS_WARNINGS.contains(&finding.code));
         result.add_faults(warnings.cloned().map(to_fault));
     }
     result.is_encrypted = is_encrypted;

@@ -5,6 +5,8 @@
 //!                                                  ├─► layer or archive ──► inner_archive
 //!                                                  └─► anything else ─────► no_backup
 //! ```
+//! A *probe* is a parser that checks one kind of content. The first bytes of a member are called its *head*.
+//!
 //! These checks do not depend on the rules. A rule can add checks to a member, but never removes these.
 
 mod counts;

@@ -21,7 +21,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// A batch is also full when it has this many members.
 const BATCH_MEMBERS: usize = 512;
 /// The memory that a batched member uses in addition to its content. If the input is a pipe, the content is a slice of
-/// a larger buffer, and keeps the headers and padding in that buffer alive.
+/// a larger buffer. That buffer also holds the header and padding of the member, and is only freed with the slice.
 const BUFFERED_HEADER_BYTES: usize = 1 << 10;
 /// The maximum number of results that wait for an earlier one. Each takes about 250 bytes.
 const MAX_PENDING: usize = 1 << 14;
@@ -58,7 +58,8 @@ impl HashedContent {
     }
 }
 
-/// Computes the digests of members and returns them in the order of the archive, each with the `T` that was passed in.
+/// Computes the digests of members and returns them in the order of the archive. The caller attaches a value of type
+/// `T`, such as a path, to each member, and gets that value back with the digests.
 pub struct MemberHasher<T> {
     hashes: HashAlgorithms,
     workers: Option<WorkerPool>,
@@ -263,8 +264,10 @@ impl<T: Send + 'static> MemberHasher<T> {
     /// for the current member.
     pub fn ready(&mut self) -> Option<(T, Option<Digests>)> {
         let mut pending = self.results.lock();
-        let is_current_only = pending.slots.len() <= 1;
-        while pending.is_full() && pending.is_next_missing() && !is_current_only && !pending.is_failed {
+        // The last slot belongs to the current member. Waiting for it would deadlock, because the caller has yet to
+        // pass in its content.
+        let has_earlier_members = pending.slots.len() > 1;
+        while has_earlier_members && pending.is_full() && pending.is_next_missing() && !pending.is_failed {
             pending = self.results.arrived.wait(pending).unwrap_or_else(PoisonError::into_inner);
         }
         pending.pop()

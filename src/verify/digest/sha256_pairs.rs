@@ -92,7 +92,8 @@ impl<'m> Message<'m> {
                 return true;
             };
             self.bytes += piece.len() as u64;
-            // The start of the piece completes a partial block, if there is one. Its end may begin the next one.
+            // The start of the piece completes a partial block, if there is one. The bytes after the last complete
+            // block become the new partial block.
             let missing = if self.partial_bytes == 0 { 0 } else { BLOCK_BYTES - self.partial_bytes };
             let (start, rest) = piece.split_at(missing.min(piece.len()));
             self.add_partial(start);

@@ -59,7 +59,9 @@ impl Serialize for TaggedImage {
 
 /// A blob of a registry. The struct has only 32 bytes, because a registry may have a million blobs.
 ///
-/// If the metadata has several IDs for the same content, a list has consecutive `Blob` values, one for each ID.
+/// A registry stores a blob either under its digest or under an ID that the metadata assigns. `place` identifies that
+/// location. Content that is stored under several IDs appears as consecutive `Blob` values, which have the same
+/// `sha256` but differ in `place`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Blob {
     /// The first half of the SHA-256 of the content, or [`Self::UNKNOWN`].

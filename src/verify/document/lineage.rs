@@ -1,8 +1,9 @@
 //! Distinguishes a renamed host from a clone. Both appear as a new host name with a known machine identifier.
 //!
-//! A *lineage* is one host under all the names that it has had. A new name is at first assumed to be a rename, and
-//! joins the lineage of the name that wrote last. If an earlier name writes again, it must be another host, and it
-//! starts a new lineage. Each receipt records its lineage, so the result does not change when receipts are pruned.
+//! A *lineage* is one host under all the names that it has had. For example, if `web2` writes after `web1`, this is at
+//! first assumed to be a rename, and `web2` joins the lineage of `web1`. If `web1` then writes again, there must be two
+//! hosts, and `web1` starts a new lineage. Each receipt records its lineage, so the result does not change when
+//! receipts are pruned.
 
 use std::collections::BTreeMap;
 

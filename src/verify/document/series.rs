@@ -231,10 +231,11 @@ impl SeriesDecisions {
     }
 }
 
-/// Assigns the receipts that name no machine to the series of some host.
+/// Assigns each receipt that names no machine to the series of a host. Such receipts come from the first release.
 ///
-/// The owner is the host that continued their series first, or else the only host that writes a series of that name. If
-/// there are several candidates, the receipts remain a separate series.
+/// A host claims these receipts with `owns_unnamed` if it was the first to continue their series. Without a claim,
+/// every host that writes a series of that name is a candidate. The receipts are only assigned if there is exactly one
+/// candidate, and otherwise remain a separate series.
 fn assign_unnamed(receipts: &[&Receipt], ids: &mut [SeriesId]) {
     let unnamed: BTreeSet<SeriesId> = ids.iter().filter(|id| id.machine.is_none()).cloned().collect();
     for orphan in unnamed {

@@ -37,7 +37,8 @@ pub(super) struct FoundSet {
     pub(super) archive_index: usize,
     /// The reason why that file is believed to be the archive.
     pub(super) reason: Match,
-    /// The file names in a set are relative to its *base directory*. That is this many directories above the archive.
+    /// The file names in a set are relative to its *base directory*. This is the number of levels from the archive up
+    /// to that directory, or 0 if the archive is directly in it.
     pub(super) base_level: usize,
     pub(super) volumes: Vec<ArchivePath>,
 }
@@ -131,7 +132,8 @@ fn volumes(files: &Par2Files, base: &str, sibling: &ArchivePath) -> Vec<ArchiveP
 /// Reads which files the groups in the directory of `sibling` cover. Returns a map from each property of a covered
 /// file to the base names of the groups that cover such a file.
 fn index_of(files: &Par2Files, sibling: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
-    // The PAR2 files that veritar wrote for an archive cover nothing else, and there may be thousands of them.
+    // A group with the name of an archive that has a receipt was written by veritar, and covers only that archive. Such
+    // groups are skipped, because there may be thousands of them.
     let is_for_one_archive = |base: &&String| files.has(base) && files.has(&format!("{base}{RECEIPT_SUFFIX}"));
     let mut index: HashMap<CoveredProperty, Vec<String>> = HashMap::new();
     for base in files.groups.keys().filter(|base| !is_for_one_archive(base)) {

@@ -166,7 +166,8 @@ impl Parity {
         // A weak match is only accepted if the archive contains at least one block of the file in the set.
         sets.retain(|found| {
             let blocks = || locate::blocks(&*archive.read_at()?, found.archive(), found.set.block_bytes);
-            !found.reason.is_weak() || blocks().is_ok_and(|blocks| blocks.iter().any(Option::is_some))
+            let shares_a_block = || blocks().is_ok_and(|locations| locations.iter().any(Option::is_some));
+            !found.reason.is_weak() || shares_a_block()
         });
         if sets.is_empty() {
             return Ok(None);
@@ -248,8 +249,8 @@ impl Parity {
         thread_pool(self.threads).map_err(ParityError::read(&self.archive))?.install(work)
     }
 
-    /// Surveys every set, and returns the one that fits best. A set that shares no block with the file ranks last,
-    /// because it may be left over from an earlier archive with the same name.
+    /// Surveys every set, and returns the one that fits best. A set that shares no block with the damaged file ranks
+    /// last, because such a set may be left over from an earlier archive with the same name.
     fn best_survey(&self, damaged: &dyn ReadAt) -> Result<SetSurvey<'_>, ParityError> {
         let surveys = self.sets.iter().map(|found| self.survey(found, damaged)).collect::<Result<Vec<_>, _>>()?;
         let best = surveys.into_iter().min_by_key(|SetSurvey { assessment, .. }| {

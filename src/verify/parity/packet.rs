@@ -87,7 +87,8 @@ pub(super) fn scan(
         let body_bytes = length.saturating_sub(HEADER_BYTES);
         let is_recovery = kind == TYPE_RECOVERY;
         let is_too_large = !is_recovery && body_bytes > MAX_BODY_BYTES;
-        if body_bytes == 0 || !length.is_multiple_of(4) || end > file.size() || is_too_large {
+        let has_valid_length = body_bytes > 0 && length.is_multiple_of(4) && end <= file.size();
+        if !has_valid_length || is_too_large {
             continue;
         }
         if is_recovery && recovery_packets == RecoveryPackets::Skip {

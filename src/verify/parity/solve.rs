@@ -17,8 +17,9 @@ const MAX_DEPENDENT: usize = 64;
 pub(super) struct Solution {
     /// The exponents of the recovery blocks to use.
     pub(super) exponents: Vec<u32>,
-    /// The lost block `i` is the sum over `j` of `factors[i][j]` times the recovery block `exponents[j]`, from which
-    /// the intact blocks must first be subtracted.
+    /// The coefficients that give the lost blocks. Let `sums[j]` be the recovery block `exponents[j]` minus the
+    /// contributions of the intact blocks. The lost block `i` is then the sum of `factors[i][j] * sums[j]` over all
+    /// `j`.
     pub(super) factors: Vec<Vec<u16>>,
 }
 

@@ -1,8 +1,10 @@
 //! Writes the PAR2 files of an archive.
 //!
-//! The first pass reads the archive in order. It computes the checksums and the first stripe of the recovery blocks.
-//! With 5 % of redundancy, one stripe is enough for archives of up to about 2.5 GB. For a larger archive, each further
-//! stripe is computed by reading that part of every block again.
+//! The *index* file holds the checksums, and the *volume* holds the recovery blocks. To limit memory, recovery blocks
+//! are computed one *stripe* at a time, which is the same byte range of every block. The first pass reads the archive
+//! in order, and computes the checksums and the first stripe. With 5 % of redundancy, one stripe is enough for archives
+//! of up to about 2.5 GB. For a larger archive, each further stripe is computed by reading that part of every block
+//! again.
 
 use std::io::{self, Seek, SeekFrom, Write};
 

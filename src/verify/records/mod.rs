@@ -80,7 +80,10 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
         // A checksum file is dropped if any archive is in its directory.
         Some((RecordKind::Checksums(_), _)) => !directories.contains(&directory(path)),
         // A receipt or signature is dropped if its own archive is among the paths.
-        Some((_, archive)) => !path.with_file_name(archive).is_some_and(|archive| archives.contains(&archive)),
+        Some((_, archive_name)) => {
+            let is_archive_given = path.with_file_name(archive_name).is_some_and(|archive| archives.contains(&archive));
+            !is_archive_given
+        }
         // A PAR2 file is treated like a checksum file.
         None if is_par2(path) => !directories.contains(&directory(path)),
         None => true,
@@ -144,7 +147,8 @@ fn read_files(
             found.extend(possible_records(&ArchivePath::from(target.as_path()), lists));
         }
         found.retain(|(_, kind)| is_wanted(*kind));
-        // If the archive is not a link, the same files were just added again under their absolute paths.
+        // If the archive is not a link, `target` is the archive itself, and each of its sidecar files is now listed
+        // twice.
         remove_duplicate_files(&mut found);
     }
     found.retain(|(path, kind)| is_wanted(*kind) && !path.is_missing());
@@ -226,10 +230,8 @@ fn read_list(path: &ArchivePath, paths: &[PathBuf], lists: &FolderChecksums) -> 
 
     // A file with an unusual name may be unrelated, so it is ignored unless it lists the archive.
     let is_usual = path.file_name() == Some(DIRECTORY_CHECKSUMS);
-    if !is_usual && (list.is_empty() || !record.has_record()) {
-        return None;
-    }
-    Some((modified, record))
+    let may_list_archive = !list.is_empty() && record.has_record();
+    if is_usual || may_list_archive { Some((modified, record)) } else { None }
 }
 
 /// Reads a sidecar file that describes only one archive, which is known by `paths`.

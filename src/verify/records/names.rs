@@ -124,8 +124,8 @@ impl UnusualNames {
                     found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), scope));
                 }
             } else if same_prefix.any(|other| classify_name(other).is_none()) {
-                // An example is `backup.sha256` next to `backup.tar.gz`. The scope `Folder` makes it apply only if one
-                // of its lines names the archive.
+                // An example is `backup.sha256` next to `backup.tar.gz`. With `ChecksumScope::Directory`, the checksum
+                // file applies only if one of its lines names the archive.
                 found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Directory));
             } else if !archive.contains('.') {
                 // A name such as `monday.sha256` matches no archive, so the file may list any of them.

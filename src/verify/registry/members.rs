@@ -39,9 +39,10 @@ impl BlobLister {
         let path = normalized(entry.path);
         let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
         match components.as_slice() {
-            // A registry only finds a blob in the directory that is named after the first two characters of its name.
+            // A registry looks for the blob `ab12…` only in the directory `ab`, so a blob anywhere else is ignored.
             [.., b"registry", b"v2", b"blobs", kind, directory, name, b"data"] if name.get(..2) == Some(directory) => {
-                if !entry.kind.is_file() && entry.kind != EntryKind::Hardlink {
+                let can_be_blob = entry.kind.is_file() || entry.kind == EntryKind::Hardlink;
+                if !can_be_blob {
                     return None;
                 }
                 let place = match *kind {

@@ -112,14 +112,14 @@ impl ImageTables {
         let mut locations = BlobLocations { blobs: &self.blobs, listed: HashSet::new() };
 
         // Follow each tag to its manifests, and from there to the blobs that they need.
-        let mut tagged = HashSet::new();
+        let mut tagged_keys = HashSet::new();
         let mut images = Vec::new();
         for tag in self.tags {
             let mut blobs = Vec::new();
             let mut keys = vec![tag.manifest];
             while let Some(key) = keys.pop() {
                 let Some(manifest) = self.manifests.get(&key).filter(|manifest| !manifest.is_deleted) else { continue };
-                if tagged.insert(key) {
+                if tagged_keys.insert(key) {
                     locations.list(&manifest.needed, &mut blobs);
                     keys.extend(&manifest.platforms);
                 }
@@ -135,7 +135,8 @@ impl ImageTables {
         let mut optional = Vec::new();
         let mut manifests: Vec<(&ManifestKey, &Manifest)> = self.manifests.iter().collect();
         manifests.sort_unstable_by_key(|(key, _)| *key);
-        let (tagged, untagged): (Vec<_>, Vec<_>) = manifests.into_iter().partition(|(key, _)| tagged.contains(*key));
+        let (tagged, untagged): (Vec<_>, Vec<_>) =
+            manifests.into_iter().partition(|(key, _)| tagged_keys.contains(*key));
         for (_, manifest) in &tagged {
             locations.list(manifest.blob.as_slice(), &mut optional);
             locations.list(&manifest.foreign, &mut optional);

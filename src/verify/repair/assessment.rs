@@ -107,7 +107,8 @@ pub fn assess_members(
         });
     };
 
-    // The outer layers are already decoded. Any layers that this walk reports are compressed parts of an initramfs.
+    // The outer layers are already decoded, so any layers that this walk reports are parts of an initramfs. That is a
+    // Linux boot image, which consists of several cpio archives that may each be compressed.
     let are_parts_intact = outcome.layers.iter().all(|part| end_of_intact_data(part) == Some(part.input_bytes));
     let has_gap_at_end = survey.has_gap_at_end() || summary.end_marker == EndMarker::Missing || !are_parts_intact;
     let evidence = ArchiveEvidence {

@@ -66,7 +66,8 @@ struct Duplicates<'a> {
 }
 
 impl Duplicates<'_> {
-    /// Marks a member as suspect if the next copy has the same header but different content.
+    /// Marks a member as suspect if the next copy has the same header but different content. `indices` are the
+    /// positions of all members with one path.
     ///
     /// This happens when a faulty transfer repeats a range of the archive. The member that crosses the end of that
     /// range is completed with bytes from the start of the range, and can still pass every other check.
@@ -99,8 +100,9 @@ impl Duplicates<'_> {
         indices: &[usize],
         taken: &mut BTreeSet<Vec<u8>>,
     ) {
-        // The copy with the lowest rank is the best. A directory always wins, because other members are inside it.
-        // Otherwise the copies are ranked by condition, completeness and age, and the last copy wins a tie.
+        // The copy with the lowest rank is the best. A directory always wins, because other members are inside it. A
+        // hard link without its target always loses. Otherwise the copies are ranked by condition, completeness and
+        // age, and the last copy wins a tie.
         let rank = |index: &usize| {
             let source = self.sources[*index].map(|source| &members[source]);
             let quality =

@@ -1,11 +1,12 @@
 //! Decides the condition of one salvaged member.
 //!
-//! A member is proved if some evidence confirms it and none contradicts it. A matching checksum of a layer does not
-//! rule out damage that happened before the archive was compressed. The framing of a member and the digests in lists
-//! can therefore overrule it.
+//! A member is proved if some evidence confirms it and none contradicts it. There are three kinds of evidence: the
+//! checksums of the layers, the digests in lists, and the *framing* of the member, which is its header, its padding and
+//! the header that follows.
 //!
-//! The *framing* of a member is its header, its padding and the header that follows. A [`Condition`] is greater the
-//! worse it is, so `max` picks the worse of two conditions.
+//! A matching checksum of a layer does not rule out damage that happened before the archive was compressed, so the
+//! other two kinds can overrule it. A [`Condition`] is greater the worse it is, so `max` picks the worse of two
+//! conditions.
 
 use veritar_archive::tar::BLOCK_BYTES;
 use veritar_core::{Condition, to_u64, to_usize};
@@ -24,6 +25,7 @@ const FULL_NAME_BYTES: usize = 99;
 /// The facts about the archive that the conditions of its members depend on.
 pub(super) struct ArchiveEvidence<'a> {
     pub(super) input: &'a [u8],
+    /// Says which ranges of `input` the layers confirm, and where bytes are damaged or lost.
     pub(super) proof: &'a Proof,
     pub(super) members: &'a [MemberFacts],
     pub(super) is_tar: bool,
@@ -114,6 +116,7 @@ impl ArchiveEvidence<'_> {
         let has_padding = !member.content.end.wrapping_sub(member.start).is_multiple_of(BLOCK);
         match member.follower {
             Follower::Nothing | Follower::Header => Condition::Proved,
+            // Nothing suggests that the zeros have replaced the end of the content.
             Follower::Zeros if !self.is_tar || !ends_with_zero => Condition::Proved,
             // The member ends with a zero, so the zeros after it must look like a regular end of an archive.
             Follower::Zeros if next.is_none() && self.has_regular_end && is_aligned => Condition::Proved,
@@ -147,16 +150,15 @@ impl ArchiveEvidence<'_> {
     fn possibly_nested_members(&self) -> Vec<bool> {
         let mut is_nested = vec![false; self.members.len()];
         let mut first_after_gap = None;
-        let mut is_at_end_marker = false;
         for (index, member) in self.members.iter().enumerate() {
-            // Here `is_at_end_marker` describes the previous member. Below, it is updated for this one.
-            if member.has_gap_before && !is_at_end_marker {
+            let follows_zeros = index > 0 && self.members[index - 1].follower == Follower::Zeros;
+            if member.has_gap_before && !follows_zeros {
                 first_after_gap = Some(index);
             }
-            is_at_end_marker = member.follower == Follower::Zeros;
+
             let is_real_end = index + 1 == self.members.len() && self.has_regular_end;
             let after = member.content.end..member.content.end + 2 * BLOCK;
-            let is_marker = is_at_end_marker && self.proof.condition(&after) != Condition::Damaged;
+            let is_marker = member.follower == Follower::Zeros && self.proof.condition(&after) != Condition::Damaged;
             if is_marker
                 && !is_real_end
                 && self.is_tar

@@ -24,8 +24,8 @@ use crate::salvaging::salvage_context;
 /// reduced modulo this size instead of being capped, so that the cipher blocks stay aligned.
 const MAX_LOST_START: u64 = 1 << 30;
 
-/// A file that lost its first bytes is matched against the end of the recorded start. The match must be longer than
-/// this.
+/// A file that lost its first bytes may begin with the end of the copy in its receipt. Such an overlap is only trusted
+/// if it is longer than this.
 const MIN_RECOGNISED_BYTES: usize = 8;
 
 const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
@@ -67,8 +67,10 @@ impl<F: NewFile> RepairJob<'_, F> {
         // If text was prepended or the file was converted, the start is not lost. `undo` repairs those cases.
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let undone = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut Vec::new())?;
-        // The start is only replaced if the archive still cannot be decrypted after those changes are undone.
-        if message_key(&undone.bytes, &mut context)?.is_none() && !undone.bytes.starts_with(&start) {
+        // The start is only replaced if undoing those changes neither makes the archive decryptable nor reveals the
+        // recorded start.
+        let is_start_usable = message_key(&undone.bytes, &mut context)?.is_some() || undone.bytes.starts_with(&start);
+        if !is_start_usable {
             let missing = lost.saturating_sub(to_u64(start.len()));
             let mut restored = Scratch::default();
             restored.write_all(&start)?;

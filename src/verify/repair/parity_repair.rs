@@ -60,7 +60,8 @@ impl ParityRepair<'_> {
             modified_after: self.modified_after().unwrap_or_default(),
             options: self.options,
         };
-        // The digest either matches or was not recorded. A match raises the confidence by one step.
+        // The digest either matches or was not recorded. A match improves the result by one step: `Stale` becomes
+        // `Doubtful`, and `Doubtful` becomes `Original`.
         Ok(match (check.compare(secrets), digest) {
             (Version::Same, _) | (Version::Unknown(_), DigestMatch::Same) => ParityResult::Original(assessment),
             (Version::Unknown(reason), _) | (Version::Other(reason), DigestMatch::Same) => {

@@ -33,7 +33,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         if check.is_verified() && is_explained && self.request.expected.is_empty() {
             // The line endings of a dump may have been converted before it was compressed, which no layer can detect.
             let has_content_errors = self.add_content_errors()?;
-            if !has_content_errors || !check.is_single_file() {
+            let may_be_converted_dump = has_content_errors && check.is_single_file();
+            if !may_be_converted_dump {
                 return Ok(Repaired::Intact { is_checked: true });
             }
         }
@@ -51,8 +52,9 @@ impl<F: NewFile> RepairJob<'_, F> {
             self.undo_conversion_of_dump(&mut archive, &mut assessment)?;
         }
 
-        // The assessment sees only the decoded content. Three more signs of damage come from the first check: a changed
-        // file without a layer checksum to vouch for it, trailing data that a rule forbids, and read errors.
+        // The assessment sees only the decoded content, so three signs of damage are added from `check`. The file may
+        // have changed while no layer checksum confirms its content. It may have trailing data that a rule forbids. Or
+        // reading it may have caused errors.
         let has_unexplained_change = self.has_changed && !check.is_verified();
         let has_forbidden_tail = check.has_trailing_data() && !self.damage.is_empty();
         assessment.is_damaged |= has_unexplained_change || has_forbidden_tail || !check.is_readable();
@@ -65,7 +67,8 @@ impl<F: NewFile> RepairJob<'_, F> {
                 is_checked: check.is_verified() || assessment.certainty == Certainty::Proved,
             });
         }
-        if !assessment.has_members() && !self.is_plausible_content(&archive) {
+        let is_worth_keeping = assessment.has_members() || self.is_plausible_content(&archive);
+        if !is_worth_keeping {
             return Ok(Repaired::Nothing);
         }
 
@@ -103,9 +106,9 @@ impl<F: NewFile> RepairJob<'_, F> {
     ) -> Result<(), RepairError> {
         let depth = archive.layers.iter().fold(Depth::default(), |depth, _| depth.inner());
         let Some((restored, conversion)) = undo_line_feeds(&archive.content, depth)? else { return Ok(()) };
-        if !self.has_content_errors(archive.content.bytes.clone())?
-            || self.has_content_errors(restored.bytes.clone())?
-        {
+        let is_repaired = self.has_content_errors(archive.content.bytes.clone())?
+            && !self.has_content_errors(restored.bytes.clone())?;
+        if !is_repaired {
             return Ok(());
         }
 

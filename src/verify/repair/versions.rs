@@ -3,7 +3,7 @@
 //! If a backup overwrites an archive but leaves its old PAR2 files, those files restore the previous backup instead.
 //!
 //! Damage destroys members, but does not create valid ones. So if the damaged archive has something valid that the
-//! restored file lacks, it was written after the PAR2 files.
+//! restored file lacks, the archive is newer than the PAR2 files.
 //!
 //! The messages in this file complete a sentence about the PAR2 files, so "they" in a message means those files.
 
@@ -31,8 +31,8 @@ const TRAILER_BYTES: usize = 256;
 /// Every encrypted message has random data within this many bytes of its start, even in ASCII armor.
 const MESSAGE_START_BYTES: usize = 128;
 
-/// Some headers of the damaged archive may belong to no member of the restored one. Only this many of the first and of
-/// the last such headers are searched for in the restored bytes.
+/// Some headers of the damaged archive may belong to no member of the restored file. Searching the restored bytes for
+/// each of them would take too long, so only this many are taken from each end of that list.
 const MAX_SEARCHED_HEADERS: usize = 8;
 
 /// The number of messages in a file that are compared.

@@ -103,8 +103,9 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
     let kind = classify(name, stack.layer.peek(HEAD_BYTES)?, ContentOrigin::Found);
     let role = role(kind, name);
 
-    // Damage can hide the content of a file, and a dump by an unknown program looks like a script. The file is
-    // therefore only dismissed if it ends within the sample and its layers are intact.
+    // Content that looks empty may be hidden by damage, and a dump by an unknown program looks like a script. Such a
+    // file is therefore only classified as `Other` if its layers are intact. That also requires the file to end within
+    // the `WRAPPED_HEAD_BYTES` that were read.
     let needs_intact_layers = kind == ContentKind::Empty || name.promise() == ExpectedContent::WrappedPossibleDump;
     if role == FileKind::Other && needs_intact_layers {
         let reports = stack.layer.close()?;

@@ -1,7 +1,8 @@
 //! Searches directories, on disk and in object stores, for backups.
 //!
-//! A file is recognised as a backup by its name or its first bytes. A directory can also be a backup in itself, if a
-//! rule set recognises it. A *named* path is one that the user gave on the command line.
+//! A file is recognised as a backup by its name or its first bytes. A *backup directory*, such as a copy of the data
+//! directory of PostgreSQL, is recognised by a rule set and verified as one backup. Its *parts* are the files and
+//! subdirectories that the rule set describes. A *named* path is one that the user gave on the command line.
 
 mod exclusions;
 mod kind;
@@ -51,12 +52,16 @@ pub struct FoundArchives {
     non_archives: BTreeSet<ArchivePath>,
 }
 
-/// Says whether a directory that is searched is part of a directory that is a backup in itself.
+/// The position of the search relative to backup directories.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Nesting {
-    OutsideBackup,
-    /// The files belong to that backup, so only subdirectories that are separate backups are searched for.
-    InsideBackup,
+enum Position {
+    /// The search is in an ordinary directory.
+    Ordinary,
+    /// The search is in the top level of a backup directory. Separate backups may be stored next to its parts.
+    BackupRoot,
+    /// The search is in a subdirectory of a backup directory. All files here belong to that backup, so the search only
+    /// looks for further backup directories.
+    BelowBackupRoot,
 }
 
 impl FoundArchives {
@@ -72,7 +77,7 @@ impl FoundArchives {
         Self { is_strict, ..self }
     }
 
-    /// Returns the exclusions, which also apply inside a directory that is a backup in itself.
+    /// Returns the exclusions, which also apply inside a backup directory.
     pub fn exclusions(&self) -> &Arc<Exclusions> {
         &self.exclusions
     }
@@ -146,37 +151,51 @@ impl FoundArchives {
     /// if no object has that name.
     fn add_object(&mut self, object: &StoredObject) {
         let url = &object.url;
-        let found = if url.is_folder() { Err(io::ErrorKind::NotFound.into()) } else { url.object() };
-        let is_object = found.is_ok();
-        match found {
-            Ok(found) => {
-                self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(found.info()))));
-                // A store can have both an object and a directory with this name. That is only checked for a name
-                // without a dot, and a web server cannot be listed at all.
-                if url.is_web() || url.file_name().contains('.') {
-                    return;
-                }
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !url.is_web() => {}
-            Err(error) => return self.errors.push((object.clone().into(), error)),
+        if url.is_folder() {
+            self.add_store_directory(object, false);
+            return;
         }
 
+        // A web server cannot be listed, so its URLs are never tried as directories.
+        let can_be_listed = !url.is_web();
+        match url.object() {
+            Ok(opened) => {
+                self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(opened.info()))));
+                drop(opened);
+                // A store can have both an object and a directory with this name. That is only checked for a name
+                // without a dot.
+                if can_be_listed && !url.file_name().contains('.') {
+                    self.add_store_directory(object, true);
+                }
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound && can_be_listed => {
+                self.add_store_directory(object, false);
+            }
+            Err(error) => self.errors.push((object.clone().into(), error)),
+        }
+    }
+
+    /// Treats the URL of `object` as a directory, and adds the backups in it. `object_exists` says whether the store
+    /// also has an object at that URL, which the caller has already added.
+    fn add_store_directory(&mut self, object: &StoredObject, object_exists: bool) {
+        let url = &object.url;
         let directory = StoredObject::new(url.folder(), None);
         match directory.listed() {
             // A user who may read one object is not necessarily allowed to list the bucket.
-            Err(error) if is_object && error.kind() == io::ErrorKind::PermissionDenied => {}
+            Err(error) if object_exists && error.kind() == io::ErrorKind::PermissionDenied => {}
             Err(error) => self.errors.push((directory.into(), error)),
-            Ok(directory) if directory.is_empty() && is_object => {}
-            // The object is added so that its verification reports that it does not exist.
-            Ok(directory) if directory.is_empty() && !url.is_folder() => self.paths.push(object.clone().into()),
-            Ok(directory) => self.add_named_directory(&directory.into()),
+            // The URL refers only to the object.
+            Ok(listing) if listing.is_empty() && object_exists => {}
+            // Neither an object nor a directory exists. The URL is added so that its verification reports that.
+            Ok(listing) if listing.is_empty() && !url.is_folder() => self.paths.push(object.clone().into()),
+            Ok(listing) => self.add_named_directory(&listing.into()),
         }
     }
 
     /// Searches a directory that the user named, and decides whether its suspect files count as backups.
     fn add_named_directory(&mut self, directory: &ArchivePath) {
         let (results_before, earlier_suspects) = (self.result_count(), self.suspects.len());
-        let is_new = self.add_directory(directory, b"", Nesting::OutsideBackup);
+        let is_new = self.add_directory(directory, b"", Position::Ordinary);
         let has_backups = self.result_count() > results_before;
 
         // If there is nothing else to restore, the suspect files were meant as the backups.
@@ -197,9 +216,9 @@ impl FoundArchives {
         self.paths.len() + self.errors.len()
     }
 
-    /// Adds the backups in a directory, whose path relative to the named directory is `below`. Returns false if the
-    /// directory has been searched before.
-    fn add_directory(&mut self, directory: &ArchivePath, below: &[u8], nesting: Nesting) -> bool {
+    /// Adds the backups in a directory. `below` is its path relative to the named directory, and `inherited` is the
+    /// position that follows from its parents. Returns false if the directory has been searched before.
+    fn add_directory(&mut self, directory: &ArchivePath, below: &[u8], inherited: Position) -> bool {
         // A symbolic link to a parent directory would otherwise cause an endless loop.
         let metadata = directory.file().and_then(|directory| directory.metadata().ok());
         if metadata.is_some_and(|metadata| !self.visited_directories.insert((metadata.dev(), metadata.ino()))) {
@@ -221,34 +240,47 @@ impl FoundArchives {
             !is_excluded
         });
 
-        // The rules are moved out for a moment, because `backup` borrows them while `self` is modified.
-        let own_rules = std::mem::take(&mut self.own_rules);
-        let backup = BackupDirectory::find(built_in_rules().iter().chain(&own_rules), &children);
-        // A recognised directory is verified as one backup. Separate backups that are stored in it are still added.
-        let is_backup_itself = backup.as_ref().is_some_and(|backup| backup.path_in_archives().is_some());
-        if is_backup_itself {
-            self.paths.push(directory.clone());
-            // The patterns apply when the directory is packed, and its report lists them.
-            self.used_patterns.extend(self.exclusions.patterns().map(str::to_owned));
+        let is_backup_directory = self.remove_backup_parts(&mut children);
+        let position = if is_backup_directory { Position::BackupRoot } else { inherited };
+        match position {
+            Position::Ordinary => {}
+            Position::BackupRoot => {
+                self.paths.push(directory.clone());
+                // Any pattern may still match a file when this directory is verified. All are therefore marked as
+                // used, so that `unused_patterns` does not report them.
+                self.used_patterns.extend(self.exclusions.patterns().map(str::to_owned));
+            }
+            Position::BelowBackupRoot => children.retain(|child| child.is_directory),
         }
-        // The parts of a recognised backup are not searched, and neither are the files in its subdirectories.
-        let has_part = |name: &[u8]| backup.as_ref().is_some_and(|backup| backup.has_part(name));
-        let searches_files = is_backup_itself || nesting == Nesting::OutsideBackup;
-        children.retain(|child| !has_part(&child.name) && (child.is_directory || searches_files));
-        self.own_rules = own_rules;
 
-        self.add_children(children, below, nesting, is_backup_itself);
+        self.add_children(children, below, position);
         true
     }
 
-    /// Adds the backups among the `children` of a directory. `is_backup_itself` says whether that directory is one.
-    fn add_children(&mut self, children: Vec<Child>, below: &[u8], nesting: Nesting, is_backup_itself: bool) {
-        let child_nesting = if is_backup_itself { Nesting::InsideBackup } else { nesting };
+    /// Removes the `children` of a directory that a rule set describes as parts of one backup, so that they are not
+    /// searched. Returns whether the directory can be verified as a backup directory.
+    fn remove_backup_parts(&self, children: &mut Vec<Child>) -> bool {
+        let rules = built_in_rules().iter().chain(&self.own_rules);
+        let Some(recognised) = BackupDirectory::find(rules, children) else { return false };
+        children.retain(|child| !recognised.has_part(&child.name));
+        // The directory is verified as a tar, so the rules must say which path it has there.
+        recognised.path_in_archives().is_some()
+    }
+
+    /// Adds the backups among the `children` of a directory at this `position`.
+    fn add_children(&mut self, children: Vec<Child>, below: &[u8], position: Position) {
+        let child_position = match position {
+            Position::Ordinary => Position::Ordinary,
+            Position::BackupRoot | Position::BelowBackupRoot => Position::BelowBackupRoot,
+        };
+        // In a backup directory, suspect and unknown files are verified with the directory, so they are not listed.
+        let lists_other_files = position == Position::Ordinary;
+
         let mut suspects = Vec::new();
         let mut has_sql_dump = false;
         for child in children {
             if child.is_directory {
-                self.add_directory(&child.path, &child_path(below, &child.name), child_nesting);
+                self.add_directory(&child.path, &child_path(below, &child.name), child_position);
                 continue;
             }
             match self.kind_of(&child.path) {
@@ -256,8 +288,8 @@ impl FoundArchives {
                     has_sql_dump |= FileName::new(&child.name).promise() == ExpectedContent::Sql;
                     self.paths.push(child.path);
                 }
-                Ok(FileKind::Suspect) if !is_backup_itself => suspects.push(child.path),
-                Ok(FileKind::Other) if !is_backup_itself => self.other_files.push(child.path.name()),
+                Ok(FileKind::Suspect) if lists_other_files => suspects.push(child.path),
+                Ok(FileKind::Other) if lists_other_files => self.other_files.push(child.path.name()),
                 Ok(_) if child.name == records::POSTGRES_MANIFEST.as_bytes() => self.manifests.push(child.path),
                 Ok(_) => {}
                 Err(error) => self.errors.push((child.path, error)),

@@ -26,8 +26,8 @@ pub(super) struct Candidate {
     pub(super) after: u32,
 }
 
-/// The index of the token at which a decoder is back in step, and the number of bytes that it has written by then.
-/// It is `None` if the decoder does not get back in step.
+/// The index of the real token at a join, and the number of bytes that the decoder writes before it gets there. It is
+/// `None` if the decoder never reaches a real token.
 type Join = Option<(u32, u32)>;
 
 /// Returns the bits that make the output of `tokens` longer by `shift` bytes, sorted by [`Candidate::after`].
@@ -40,7 +40,7 @@ pub(super) fn candidates(
 ) -> Vec<Candidate> {
     let (start, end) = (tokens[0].bit, tokens[tokens.len() - 1].bit);
 
-    // Decodes one token at `bits`, and looks up in `joins` where a decoder gets back in step from there.
+    // Decodes one token at `bits`, and looks up the join for the position after that token.
     let join = |mut bits: DeflateBits<'_>, joins: &[Join]| {
         let token = codes.token(&mut bits).filter(|token| *token != DeflateToken::End)?;
         let join_after_token: Join = *joins.get(bits.position - start)?;
@@ -49,9 +49,8 @@ pub(super) fn candidates(
         (bytes as usize <= DEFLATE_WINDOW).then_some((after, bytes))
     };
 
-    // `joins` has an element for each bit of the piece, and describes a decoder that begins at that bit. At the start
-    // of a real token, the decoder is in step at once. The other elements are filled in from the end, because each
-    // depends on a later one.
+    // `joins` has an element for each bit of the piece: the join for a decoder that begins at that bit. The start of a
+    // real token is its own join. The other elements are filled in from the end, because each depends on a later one.
     let mut joins: Vec<Join> = vec![None; end - start + 1];
     for (index, located) in (0..).zip(tokens) {
         joins[located.bit - start] = Some((index, 0));

@@ -180,7 +180,7 @@ impl BitTester<'_> {
 
         // A bit that removes oddities is confirmed. A bit that leaves their number unchanged remains possible.
         let mut possible = Vec::new();
-        let mut found = |bit| {
+        let mut confirm_by_oddities = |bit| {
             self.confirm(bit, || {
                 let Some(repaired) = self.repaired(bit)? else { return Ok(false) };
                 if repaired.oddities() == stream.oddities() {
@@ -192,7 +192,7 @@ impl BitTester<'_> {
         let mut tested = 0;
         for (chosen, reach) in passes(stream, shift, needs_oddities) {
             let mut search = BackwardPass::new(stream, trailer, shift);
-            if let Break(found) = search.run(&chosen, reach, &mut found)? {
+            if let Break(found) = search.run(&chosen, reach, &mut confirm_by_oddities)? {
                 return Ok(Break(found));
             }
             tested += search.tested;
