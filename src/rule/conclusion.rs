@@ -177,8 +177,8 @@ impl Conclusion<'_> {
     ) {
         let Some(active) = self.activate(applied) else { return };
         let mut errors = self.errors(&active, Scope::ArchiveAndRoot);
-        // The `[severity]` table of the primary set applies to these errors as well. Its product may not need the
-        // affected data for a restore.
+        // The `[severity]` table of the primary set applies to these errors as well, because the primary product may
+        // not need the affected data for a restore.
         if let Some(primary) = primary {
             for error in &mut errors {
                 error.severity = primary.set.severity(error.code, Some(error.severity), RuleSeverity::Lowers(None));
@@ -236,8 +236,8 @@ impl ActiveSet {
         }
     }
 
-    /// Returns a finding which says that this secondary rule set also recognises the archive, and quotes its first
-    /// error.
+    /// Returns a finding for a secondary rule set or a copy. It says that the rule set also recognises this root, and
+    /// quotes `error`.
     fn summary(&self, code: &'static Code, error: &Finding, archive: &Location) -> Finding {
         let root = &self.applied.path;
         let place = if root.is_empty() { "this archive".into() } else { escaped_short(root) };
@@ -260,7 +260,7 @@ fn add_extraction_findings(group: FindingGroup, active: &[ActiveSet], findings: 
     let policy = if active.is_empty() {
         let severity = match group.topic {
             FindingTopic::UnsafePath | FindingTopic::AbsolutePath | FindingTopic::Duplicate => Severity::Warning,
-            // Every archive of a whole system has such links.
+            // Every archive of a whole system has links that point outside.
             FindingTopic::LinkTarget => Severity::Info,
             FindingTopic::Destination | FindingTopic::Other => severity,
         };

@@ -108,8 +108,8 @@ fn comparison(text: &str) -> Result<(Operator, String), String> {
     Ok((operator, value.to_owned()))
 }
 
-/// Compares two versions part by part: 3.2 is less than 3.10 and than 3.2.1, and equal to 3.2.0. Pre-releases are not
-/// recognised: 3.2-beta has one part more than 3.2, and is greater.
+/// Compares two versions part by part. For example, 3.2 equals 3.2.0, and is less than both 3.2.1 and 3.10.
+/// Pre-releases are not recognised: 3.2-beta is greater than 3.2, because it has one more part.
 fn compare(left: &str, right: &str) -> Ordering {
     let parts = |text: &str| text.split(['.', '-', '+', '_']).map(str::to_owned).collect::<Vec<_>>();
     let (left, right) = (parts(left), parts(right));

@@ -50,7 +50,8 @@ impl<'s> BackupDirectory<'s> {
         (!found.is_empty()).then_some(Self(found))
     }
 
-    /// Returns the path that the directory would have in an archive, or `None` if the backup is a file inside it.
+    /// Returns the path that this directory would have if it were packed into an archive. Returns `None` if the backup
+    /// is not the directory as a whole, but one archive file in the directory.
     pub fn path_in_archives(&self) -> Option<Vec<u8>> {
         let packed = self.0.iter().find(|(_, directory)| directory.archive.is_none());
         packed.map(|(_, directory)| directory.path.join(&b'/'))
@@ -76,16 +77,24 @@ impl DirectoryRule {
     /// Returns whether `pattern` names the child `name` of this directory. A bare `*` or `**` does not count, because
     /// every file would then belong to the backup.
     fn names_child(&self, pattern: &Pattern, name: &[u8]) -> bool {
-        let in_directory = |path: &&Arc<[Component]>| {
-            path.len() > self.path.len() && path.iter().zip(&self.path).all(|(component, part)| component.matches(part))
-        };
-        let children = pattern.alternatives.iter().filter(in_directory).filter_map(|path| path.get(self.path.len()));
-        let top_level = pattern.at_top.iter().filter_map(|path| path.first());
+        // If this directory is `a/b` in an archive, the pattern `a/b/c/d` names its child `c`.
+        let depth = self.path.len();
+        let in_directory = pattern.alternatives.iter().filter(|alternative| self.is_parent_of(alternative));
+        let child_components = in_directory.filter_map(|alternative| alternative.get(depth));
 
-        children.chain(top_level).any(|component| {
+        // An alternative in `at_top` does not spell out the path of the directory, so its first component is the child.
+        let top_components = pattern.at_top.iter().filter_map(|alternative| alternative.first());
+
+        child_components.chain(top_components).any(|component| {
             let is_specific = matches!(component, Component::Literal(_) | Component::Affix { .. });
             is_specific && component.matches(name)
         })
+    }
+
+    /// Returns whether `alternative`, which is one alternative of a pattern, describes paths below this directory.
+    fn is_parent_of(&self, alternative: &[Component]) -> bool {
+        alternative.len() > self.path.len()
+            && alternative.iter().zip(&self.path).all(|(component, directory_name)| component.matches(directory_name))
     }
 }
 

@@ -74,8 +74,8 @@ impl RuleKind {
         }
     }
 
-    /// Returns whether the matching members are outside the backup that the rule set describes, so that the rule has no
-    /// say in how their content is checked.
+    /// Returns whether the members that match this rule are not part of the rule set's backup. The rule then has no say
+    /// in how their content is checked.
     pub(crate) fn is_separate_backup(&self) -> bool {
         matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_separate_backup: true, .. }))
     }
@@ -178,13 +178,13 @@ pub(crate) enum Relation {
     Issued { certificates: Vec<String>, issuers: Vec<String>, named: Vec<String> },
     /// Everything that `from` refers to must be defined in `to`.
     ///
-    /// References have a role, which says what kind of thing they name. If not a single reference of a role can be
-    /// resolved, the broken references of that role are reported with the severity `unconfirmed`.
+    /// Each reference has a role, which says what kind of thing it names. A role is confirmed once any reference with
+    /// that role is resolved. Broken references with an unconfirmed role get the severity `unconfirmed`.
     Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity> },
     /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
     /// `knows_leftovers` says whether the rule also selects leftover log files, with its key `leftover`.
     Raft { files: Vec<String>, knows_leftovers: bool },
-    /// The directory of each member of `of` must also have members of all rules in `needs`.
+    /// If a directory has a member that matches the rule `of`, it must also have a member for each rule in `needs`.
     Together { of: String, needs: Vec<String> },
     /// All files must match the checksums in `lists`. `with` selects inner archives and write-ahead logs, and
     /// `algorithms` names the digests to compute for each file.

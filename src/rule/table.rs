@@ -236,7 +236,8 @@ impl<'t> TableReader<'t> {
         }
     }
 
-    /// Converts each item with `read`. An item that `read` rejects is reported as not being what is `expected`.
+    /// Converts each item with `read`. If `read` rejects an item, a type mismatch is reported. `expected` describes the
+    /// valid type in that message.
     fn each<T>(
         &self,
         key: &str,
@@ -292,7 +293,7 @@ pub(crate) fn suggestion(written: &str, known: &[&str], introduction: &str) -> S
     }
 }
 
-/// Returns the name of which `written` is probably a misspelling.
+/// Returns the most similar of `names`, if it is so similar that `written` is probably a misspelling.
 pub fn closest<'n>(written: &str, names: &[&'n str]) -> Option<&'n str> {
     // Computing the edit distance takes quadratic time.
     const MAX_NAME_BYTES: usize = 64;

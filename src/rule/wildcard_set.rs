@@ -1,4 +1,7 @@
-//! Finds out which of many components with wildcards match a name, without testing each of them.
+//! Tests a name against many pattern components with wildcards, such as `*.wal`.
+//!
+//! A large set is indexed by *keys*. The key of a component is a short substring that every matching name must contain.
+//! A name is then tested only with the components whose key it contains, and with those that have no key.
 
 use std::collections::HashMap;
 
@@ -7,7 +10,7 @@ use crate::pattern::Component;
 /// Up to this many components are tested one after the other, which is faster than any look-up.
 const MAX_UNINDEXED: usize = 64;
 
-/// The maximum length of an index key. The key of a component is a substring that every matching name must contain.
+/// The maximum length of a key.
 const MAX_KEY_BYTES: usize = 4;
 
 /// A set of pattern components with wildcards, such as `*.wal`.
@@ -32,7 +35,7 @@ impl WildcardSet {
         }
         let (mut unindexed, mut by_key) = (Vec::new(), HashMap::<Box<[u8]>, Vec<usize>>::new());
         for (index, component) in components.iter().enumerate() {
-            // The key that the fewest components share rules out the most.
+            // Choose the rarest key, so that a name which contains the key has to be tested with few components.
             match possible_keys(component).min_by_key(|key| counts.get(key)) {
                 Some(key) => by_key.entry(key.into()).or_default().push(index),
                 None => unindexed.push(index),

@@ -86,7 +86,8 @@ impl Checker<'_> {
         self.check_unique(UniqueName::Group(name.to_owned()), &definition.span, format!("duplicate group `{name}`"));
     }
 
-    /// Reports captured facts that no probe of the named rules reports.
+    /// Checks that each captured fact is available: every rule in the capture's `entry` key needs a probe that provides
+    /// the fact.
     pub(super) fn check_facts(&self) {
         for (fact, entry) in &self.facts {
             let Some(rule) = self.entry_rule(entry) else { continue };

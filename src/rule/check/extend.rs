@@ -82,7 +82,9 @@ impl Checker<'_> {
         let checks =
             |kind: &RuleKind| matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Sequence(_));
         let has_rules = self.set.rules.iter().any(|rule| checks(&rule.kind)) || self.set.archive.min_entries.is_some();
-        if !has_rules && self.set.declines.is_none() && !self.is_base_invalid {
+        // A rule set that declines needs no rules, and the rules of an invalid base are unknown.
+        let needs_rules = self.set.declines.is_none() && !self.is_base_invalid;
+        if needs_rules && !has_rules {
             self.problems.missing(
                 0..0,
                 "the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or archive.entries",
@@ -111,7 +113,8 @@ impl Checker<'_> {
     /// Removes the inherited rules that need a rule or a captured value which no longer exists. Returns their
     /// identifiers.
     ///
-    /// This is not an error, because the base may have gained those rules after this file was written.
+    /// Such a removal is not an error, because the base may have gained the dependent rules after this file was
+    /// written.
     fn remove_dependent(&mut self) -> Vec<String> {
         let mut removed = Vec::new();
         // Removing a rule can leave further rules without their dependencies.

@@ -25,7 +25,8 @@ struct Consumer {
     help: &'static str,
 }
 
-/// Returns the warnings about the file's own rules, which are those in `probe_spans`.
+/// Returns warnings about unused probe results. Inherited rules get no warning: `probe_spans` holds only the file's own
+/// rules, with the position of their first probe.
 ///
 /// `removed` lists the table keys of the rules that `without` removes. The author evidently does not want such tables,
 /// so no warning suggests one.

@@ -23,7 +23,8 @@ const MIN_NUMBER_BYTES: usize = 6;
 const MIN_HEX_BYTES: usize = 7;
 /// The length of the identifiers of Swarm nodes, services and tasks.
 const SWARM_ID_BYTES: usize = 25;
-/// The minimum length of a digest. Many programs store digests in directories named after their first two digits.
+/// A hexadecimal name of at least this length is taken as a digest. Many programs store a file that is named after its
+/// digest in a directory with the first two digits, such as `ab/ab12…`. That directory also becomes `*`.
 const MIN_DIGEST_BYTES: usize = 32;
 /// The characters that join the numbers of a date or a version.
 const SEPARATORS: [char; 6] = ['-', '_', '.', ':', '+', ' '];
@@ -117,8 +118,8 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
     push_literal(name.get(at..).unwrap_or_default(), out);
 }
 
-/// Returns the length of the constant prefix of a word that changes from backup to backup, such as 6 for
-/// `backup1631549510`. Returns `None` if the whole word is constant.
+/// Splits a word into a constant prefix and a rest that changes from backup to backup. Returns the length of the
+/// prefix, such as 6 for `backup1631549510`, or `None` if the whole word is constant.
 fn constant_bytes(word: &[u8], min_number: usize) -> Option<usize> {
     let letters = word.iter().position(u8::is_ascii_digit)?;
     let is_identifier = word.len() == SWARM_ID_BYTES || word.len() >= MIN_HEX_BYTES && is_hex(word);
@@ -153,8 +154,9 @@ fn push_literal(name: &[u8], out: &mut String) {
 
 /// Replaces names at `depth` that vary between the archives, such as host names, with `*`.
 ///
-/// This applies to a directory if, apart from the names that all archives share, each archive has exactly one name in
-/// it. Returns `None` if there is no such directory.
+/// Names that all archives share are ignored. The names in a directory vary if each archive then has exactly one name
+/// left there, such as `hosts/alpha` in one archive and `hosts/beta` in the other. Returns `None` if there is no such
+/// directory.
 fn merge_varying_names(
     patterns: &BTreeMap<String, ArchiveSet>,
     depth: usize,

@@ -3,7 +3,7 @@
 use veritar_core::code::{Code, Severity};
 use veritar_core::{CappedFindings, Depth, Entry, Finding, Location, to_u64};
 
-/// The rule-set policy that applies to a finding.
+/// The subject of a finding. It decides which policy applies: a policy is a key of a rule file's `[archive]` table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FindingTopic {
     /// The path itself is unsafe. `archive.paths` applies; without a rule set, this is a warning.
@@ -94,7 +94,7 @@ impl FindingCollector {
         }
     }
 
-    /// Counts findings of an existing group that the caller dropped.
+    /// Counts findings that the caller dropped. This has no effect unless their group already exists.
     pub(super) fn add_dropped(&mut self, topic: FindingTopic, code: &'static Code, severity: Severity, dropped: u64) {
         if let Some(group) = self.group(topic, code, severity) {
             group.dropped = group.dropped.saturating_add(dropped);

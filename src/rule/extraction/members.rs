@@ -50,7 +50,8 @@ impl MemberChecks {
         }
 
         match entry.kind {
-            // Overlay file systems mark deleted files with device 0/0.
+            // Overlay file systems mark a deleted file with device 0/0, which is called a whiteout. Whiteouts are as
+            // harmless as FIFOs, and share their finding.
             EntryKind::Character if entry.device == Some((0, 0)) => self.fifos.add(entry, path),
             EntryKind::Fifo => self.fifos.add(entry, path),
             EntryKind::Character | EntryKind::Block => self.devices.add(entry, path),

@@ -65,15 +65,16 @@ pub struct ExtractionCheck {
     members: MemberChecks,
     findings: FindingCollector,
     max_findings: u64,
-    /// If a path exceeds this length or `max_path_depth`, its parent directories are not checked.
+    /// If a path is longer than `max_path_bytes` or deeper than `max_path_depth`, its parent directories are not
+    /// checked.
     max_path_bytes: u64,
     max_path_depth: u64,
-    /// The directory of the previous member, up to the first symbolic link in its path. A path without links is called
-    /// *plain*. The next member is probably in the same directory, and its parents then need no check.
+    /// A path without symbolic links is called *plain*. This is the longest plain prefix of the previous member's
+    /// directory. The next member is probably in the same directory, and its parents then need no check.
     plain_directory: ExtractedPath,
     /// The hard links whose target had not been seen when they were read.
     unresolved: Vec<UnresolvedLink>,
-    /// The number of further such links that exceeded `max_findings`.
+    /// The number of unresolved hard links that were not kept because `unresolved` had `max_findings` items.
     unresolved_dropped: u64,
     written_through_links: MemberTally,
     links_outside: MemberTally,
@@ -351,7 +352,7 @@ impl ExtractionCheck {
         follows_links
     }
 
-    /// Returns whether a link in `path` points to a directory that an earlier member created. `places` are the
+    /// Returns whether the target of a link in `path` is a directory from an earlier member. `places` are the
     /// resolutions of `path`. If the path index is incomplete, the directory is assumed to exist.
     fn leads_to_directory(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
         let exists = |directory: &[u8]| directory.is_empty() || self.paths.kind(self.paths.hash(directory)).is_some();
@@ -367,8 +368,8 @@ impl ExtractionCheck {
         self.paths.untracked > 0 || places.iter().any(|place| exists(&target(place)))
     }
 
-    /// Adds the `places` that a member reaches through links to the index, and reports an earlier member that it
-    /// overwrites there.
+    /// Adds `places` to the path index. They are the destinations of a member that is written through links. If an
+    /// earlier member is at one of them, reports that it is overwritten.
     fn check_overwritten<'p>(
         &mut self,
         entry: &Entry<'_>,
@@ -391,8 +392,8 @@ impl ExtractionCheck {
         self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, &message);
     }
 
-    /// Indexes a place that a member reached through a link, and its parents. Returns whether the member replaces
-    /// anything other than a directory there.
+    /// Adds `place` and its parents to the path index, for a member that is written there through a link. Returns
+    /// whether something other than a directory was already at `place`.
     fn add_linked(&mut self, place: &ExtractedPath, kind: EntryKind) -> bool {
         let mut path = place.path();
         let kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
@@ -485,7 +486,8 @@ impl ExtractionCheck {
         }
 
         // The index already contains this hard link, which must not count as its own target.
-        let is_itself = *target == *path && !matches!(previous, Previous::Kind(kind) if kind.is_member());
+        let has_earlier_member = matches!(previous, Previous::Kind(kind) if kind.is_member());
+        let is_itself = *target == *path && !has_earlier_member;
         let mut kinds: Vec<PathKind> = Vec::new();
         if !is_itself {
             kinds.extend(target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path))));

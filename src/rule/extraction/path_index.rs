@@ -64,7 +64,7 @@ pub(super) struct PathIndex {
     kinds: HashIndex<PathKind>,
     max_paths: usize,
     /// Maps the hash of a folded form to the position in `texts` of the first path with that form.
-    folded: HashIndex<[u8; 4]>,
+    text_positions: HashIndex<[u8; 4]>,
     /// The texts of paths, each preceded by a length byte.
     texts: Vec<u8>,
     /// The number of members that were left out because the index is full.
@@ -76,7 +76,7 @@ impl PathIndex {
         Self {
             kinds: HashIndex::default(),
             max_paths: to_usize(limits.unique_paths),
-            folded: HashIndex::default(),
+            text_positions: HashIndex::default(),
             texts: Vec::new(),
             untracked: 0,
         }
@@ -121,33 +121,35 @@ impl PathIndex {
 
     /// Adds the folded form of a new path. Returns an earlier path with the same folded form, if there is one.
     pub(super) fn find_collision(&mut self, path: &[u8]) -> Option<Collision> {
-        let is_already_folded = is_folded(path);
-        if is_already_folded && self.folded.is_empty() {
-            return None;
+        if is_folded(path) {
+            // `kinds` already holds this path, so nothing has to be added.
+            if self.text_positions.is_empty() {
+                return None;
+            }
+            return self.collision_with_unfolded(self.text_positions.hash(path));
         }
-        let form = if is_already_folded { None } else { Some(folded(path)) };
+
+        let form = folded(path);
+        let form_hash = self.text_positions.hash(&form);
+        let collision = self.collision_with_unfolded(form_hash);
+        let is_new_form = collision.is_none();
+        if is_new_form && self.text_positions.len() < self.max_paths {
+            let position = self.keep_text(path);
+            self.text_positions.insert(form_hash, position.to_ne_bytes());
+        }
 
         // An earlier path that is its own folded form is stored only in `kinds`.
-        let collision_in_kinds = match &form {
-            Some(form) if form != path && self.kind(self.hash(form)).is_some() => Some(Collision::With(form.clone())),
-            _ => None,
-        };
+        let is_form_an_earlier_path = form != path && self.kind(self.hash(&form)).is_some();
+        if is_form_an_earlier_path { Some(Collision::With(form)) } else { collision }
+    }
 
-        let hash = self.folded.hash(form.as_deref().unwrap_or(path));
-        match self.folded.get(hash) {
-            Some(position) => {
-                let position = u32::from_ne_bytes(position);
-                let other = self.text(position).map_or(Collision::WithUnnamed, |text| Collision::With(text.to_vec()));
-                collision_in_kinds.or(Some(other))
-            }
-            None => {
-                if !is_already_folded && self.folded.len() < self.max_paths {
-                    let position = self.keep_text(path);
-                    self.folded.insert(hash, position.to_ne_bytes());
-                }
-                collision_in_kinds
-            }
-        }
+    /// Looks for an earlier path that had to be folded, such as `README`. `form_hash` is the hash of the folded form.
+    fn collision_with_unfolded(&self, form_hash: KeyHash) -> Option<Collision> {
+        let position = u32::from_ne_bytes(self.text_positions.get(form_hash)?);
+        Some(match self.text(position) {
+            Some(text) => Collision::With(text.to_vec()),
+            None => Collision::WithUnnamed,
+        })
     }
 
     /// Stores the start of `path`, and returns its position in `texts`, or [`NO_TEXT`] if there is no room.

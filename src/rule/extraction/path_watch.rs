@@ -31,47 +31,67 @@ impl PathWatch {
             return self.is_changed_at(&path, entry.kind);
         }
 
-        let mut places = self.resolve(&path, FinalLink::Keep);
-        if entry.kind != EntryKind::Symlink {
-            let written = self.resolve(&path, FinalLink::Follow);
-            places.is_endless |= written.is_endless;
-            places.inside.extend(written.inside);
-        }
-
-        // Record the links that this member creates, and find out whether it is another name for the watched file.
+        let places = self.destinations(&path, entry.kind);
         let is_alias = match entry.kind {
             EntryKind::Symlink => {
-                // The link may replace an earlier member or be replaced by a later one, so both outcomes are assumed.
-                for place in &places.inside {
-                    self.symlinks.add(place, entry.link, true);
-                }
+                self.add_symlink(&places.inside, entry.link);
                 false
             }
             EntryKind::Hardlink => {
                 let targets = self.resolve(&normalized(entry.link), FinalLink::Keep).inside;
-                // On some systems, a hard link to a symbolic link becomes another symbolic link.
-                let links: Vec<_> = targets.iter().flat_map(|target| self.symlinks.targets(target)).collect();
-                for link in links {
-                    for place in &places.inside {
-                        self.symlinks.add(place, &link, true);
-                    }
-                }
+                self.copy_symlinks(&targets, &places.inside);
                 targets.iter().any(|target| self.is_watched(target.path()))
             }
             _ => self.paths.first().is_some_and(|watched| **watched == *path),
         };
 
-        let is_changed = places.is_endless
-            || self.symlinks.untracked > 0
-            || places.inside.iter().any(|place| self.is_changed_at(place.path(), entry.kind));
+        // This must be decided before the member's places are watched. Otherwise, a new hard link to the watched file
+        // would count as a change of that file.
+        let is_uncertain = places.is_endless || self.symlinks.untracked > 0;
+        let is_changed = is_uncertain || places.inside.iter().any(|place| self.is_changed_at(place.path(), entry.kind));
+
         if is_alias {
-            for place in &places.inside {
-                if !self.is_watched(place.path()) {
-                    self.paths.push(place.path().to_vec());
-                }
-            }
+            self.watch_aliases(&places.inside);
         }
         is_changed
+    }
+
+    /// Returns all places that extracting a member may write to. If a symbolic link is already at `path`, an extractor
+    /// may replace the link or write through it.
+    fn destinations(&mut self, path: &[u8], kind: EntryKind) -> Resolution {
+        let mut places = self.resolve(path, FinalLink::Keep);
+        if kind != EntryKind::Symlink {
+            let through_link = self.resolve(path, FinalLink::Follow);
+            places.is_endless |= through_link.is_endless;
+            places.inside.extend(through_link.inside);
+        }
+        places
+    }
+
+    /// Records a symbolic link to `target` at each of `places`.
+    fn add_symlink(&mut self, places: &[ExtractedPath], target: &[u8]) {
+        // The link may replace an earlier member or be replaced by a later one, so both outcomes are assumed.
+        for place in places {
+            self.symlinks.add(place, target, true);
+        }
+    }
+
+    /// Records each symbolic link among `originals` again at `places`. On some systems, a hard link to a symbolic link
+    /// becomes another symbolic link.
+    fn copy_symlinks(&mut self, originals: &[ExtractedPath], places: &[ExtractedPath]) {
+        let targets: Vec<_> = originals.iter().flat_map(|original| self.symlinks.targets(original)).collect();
+        for target in targets {
+            self.add_symlink(places, &target);
+        }
+    }
+
+    /// Watches `places` as further names of the watched file.
+    fn watch_aliases(&mut self, places: &[ExtractedPath]) {
+        for place in places {
+            if !self.is_watched(place.path()) {
+                self.paths.push(place.path().to_vec());
+            }
+        }
     }
 
     /// Returns the places where a member with this path may be written. A link that leads outside could lead back into

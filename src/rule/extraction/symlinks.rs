@@ -19,14 +19,18 @@ use super::names::has_drive_letter;
 
 /// The maximum number of places that one path may resolve to.
 const MAX_PLACES: usize = 16;
+
 // The limit `symlink-steps` says how many links one path may go through. The next three constants are multiplied by it.
+//
+// In addition, all paths of an archive share a *work budget*, which is counted in components. Each path first earns an
+// allowance, which is credited to the budget. The components that its resolution reads are then deducted.
 
 /// The number of components that resolving a path may read, for each allowed link.
 const COMPONENTS_PER_LINK: u64 = 128;
 /// The number of branches that resolving a path may create, for each allowed link. Each target of a link is a branch.
 const BRANCHES_PER_LINK: u64 = 4;
-/// The amount that each path adds to the shared work budget, for each allowed link. A path also adds its own length,
-/// which is more than most paths use.
+/// The allowance that each path earns, for each allowed link. A path also earns one unit for each of its bytes. Most
+/// paths thus earn more than their resolution costs.
 const WORK_PER_LINK: u64 = 2;
 /// The initial work budget is enough for this many paths of maximum cost.
 const EXPENSIVE_PATHS: u64 = 128;
@@ -191,7 +195,8 @@ impl SymlinkTable {
         hasher.finish()
     }
 
-    /// Whether there may be a link called `name` in the directory that the first `depth` components of `place` form.
+    /// Returns whether a directory may contain a link called `name`. The directory is `place`, shortened to its first
+    /// `depth` components. Only hashes are compared, so only the result `false` is certain.
     pub(super) fn may_contain(&self, place: &ExtractedPath, depth: usize, name: &[u8]) -> bool {
         let parent_hash = match depth.checked_sub(1) {
             None => 0,
