@@ -4,7 +4,7 @@
 //! directly or through links. If the outcome is uncertain, the member counts as replaced, because the archive around a
 //! backup is often unsigned.
 
-use veritar_core::{Entry, EntryKind, Limits, normalized};
+use veritar_core::{Entry, EntryKind, Limits, composed, normalized};
 
 use super::contains;
 use super::symlinks::{ExtractedPath, FinalLink, Resolution, SymlinkTable};
@@ -18,14 +18,16 @@ pub struct PathWatch {
 }
 
 impl PathWatch {
-    /// Watches `path`, which must be [`normalized`].
+    /// Watches `path`, which must be [`normalized`] and [`composed`].
     pub fn new(path: &[u8], limits: &Limits) -> Self {
         Self { symlinks: SymlinkTable::new(limits), paths: vec![path.to_vec()] }
     }
 
     /// Processes the next member, and returns whether it may change the file at the watched path.
     pub fn entry(&mut self, entry: &Entry<'_>) -> bool {
+        // The watched path is in Unicode composed form, so member paths and link targets must be in that form as well.
         let path = normalized(entry.path);
+        let path = composed(&path);
         let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
         if self.symlinks.is_empty() && !is_link && after_last_dot_dot(&path).is_none() {
             return self.is_changed_at(&path, entry.kind);
@@ -34,11 +36,11 @@ impl PathWatch {
         let places = self.destinations(&path, entry.kind);
         let is_alias = match entry.kind {
             EntryKind::Symlink => {
-                self.add_symlink(&places.inside, entry.link);
+                self.add_symlink(&places.inside, &composed(entry.link));
                 false
             }
             EntryKind::Hardlink => {
-                let targets = self.resolve(&normalized(entry.link), FinalLink::Keep).inside;
+                let targets = self.resolve(&composed(&normalized(entry.link)), FinalLink::Keep).inside;
                 self.copy_symlinks(&targets, &places.inside);
                 targets.iter().any(|target| self.is_watched(target.path()))
             }
@@ -132,4 +134,31 @@ fn after_last_dot_dot(path: &[u8]) -> Option<&[u8]> {
         }
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(path: &str) -> Entry<'_> {
+        Entry::new(path.as_bytes(), EntryKind::File)
+    }
+
+    fn link<'a>(kind: EntryKind, path: &'a str, target: &'a str) -> Entry<'a> {
+        Entry { link: target.as_bytes(), ..Entry::new(path.as_bytes(), kind) }
+    }
+
+    #[test]
+    fn decomposed_names_and_link_targets_match_the_composed_path() {
+        let decomposed = "cafe\u{301}.tar";
+        for kind in [EntryKind::Symlink, EntryKind::Hardlink] {
+            let mut watch = PathWatch::new("caf\u{e9}.tar".as_bytes(), &Limits::default());
+            watch.entry(&file(decomposed));
+            assert!(watch.entry(&file(decomposed)));
+
+            assert!(!watch.entry(&link(kind, "alias", decomposed)));
+            assert!(watch.entry(&file("alias")));
+            assert!(!watch.entry(&file("cafe.tar")));
+        }
+    }
 }
