@@ -50,7 +50,11 @@ impl PathWatch {
         // This must be decided before the member's places are watched. Otherwise, a new hard link to the watched file
         // would count as a change of that file.
         let is_uncertain = places.is_endless || self.symlinks.untracked > 0;
-        let is_changed = is_uncertain || places.inside.iter().any(|place| self.is_changed_at(place.path(), entry.kind));
+        // The member's own path is tested separately, because a name such as `c:backup.tar` resolves to no place: it
+        // begins with a drive letter on Windows, although it is an ordinary name elsewhere.
+        let is_changed = is_uncertain
+            || self.is_changed_at(&path, entry.kind)
+            || places.inside.iter().any(|place| self.is_changed_at(place.path(), entry.kind));
 
         if is_alias {
             self.watch_aliases(&places.inside);
@@ -160,5 +164,15 @@ mod tests {
             assert!(watch.entry(&file("alias")));
             assert!(!watch.entry(&file("cafe.tar")));
         }
+    }
+
+    #[test]
+    fn a_member_with_the_watched_path_is_a_change_even_if_it_resolves_to_no_place() {
+        let mut watch = PathWatch::new(b"c:backup.tar", &Limits::default());
+        watch.entry(&file("c:backup.tar"));
+        assert!(!watch.entry(&link(EntryKind::Symlink, "link", "elsewhere")));
+
+        assert!(!watch.entry(&file("c:other.tar")));
+        assert!(watch.entry(&file("c:backup.tar")));
     }
 }
