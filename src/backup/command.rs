@@ -43,8 +43,9 @@ pub struct CommandOptions {
     /// The suffix of the archive, such as `sql`. The default is the suffix of the file at `path`, or `tar` for a
     /// directory.
     pub suffix: Option<String>,
-    /// The target of the backup, which must not be inside `path`. If it is `None`, this is not checked, and later runs
-    /// cannot report a `path` that a crash left behind.
+    /// The target of the backup, which must not be inside `path`. veritar also records `path` in the target while the
+    /// command runs, so that later runs can report a `path` that a crash left behind. With `None`, there is neither a
+    /// check nor a record.
     pub target: Option<Target>,
 }
 
@@ -141,8 +142,10 @@ impl Product for CommandBackup {
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let CommandOptions { command, path, .. } = &self.options;
-        let output = if command.is_some() { path.as_deref() } else { None };
-        let pending_removal = self.cleanup.begin(output, context)?;
+        // Only a path that the command writes may be deleted. Without a command, `path` is the user's own data.
+        let written_by_command = if command.is_some() { path.as_deref() } else { None };
+        // This deletes nothing. It only notes whether the path is absent before the command starts.
+        let pending_removal = self.cleanup.begin(written_by_command, context)?;
 
         let written = match (command, path) {
             (Some(command), None) => context.stream(BACKUP_ACTION, command, out).map(|_| ProductReport::default()),
@@ -151,6 +154,8 @@ impl Product for CommandBackup {
             (None, None) => Err(BackupError::not_inspected()),
         };
 
+        // This deletes the path if the command provably created it, even after a failure. If its files may be the only
+        // copy of their data, the deletion is postponed to `clean_up`, which requires a published archive.
         if let Some(pending_removal) = pending_removal {
             self.cleanup.finish(pending_removal, context);
         }
@@ -163,7 +168,7 @@ impl Product for CommandBackup {
     }
 }
 
-/// Returns the name of the series that command backups called `name` form on this host.
+/// Returns the series name for a [`CommandBackup`] on this host. For the name `shop`, it is `command/HOST/shop`.
 pub fn command_series(name: &str) -> String {
     format!("command/{}/{name}", hostname())
 }

@@ -134,7 +134,7 @@ pub(crate) enum ContainerScope {
     All,
 }
 
-/// Lists the names of the containers whose name contains `part`.
+/// Lists the container names that contain the text `part`.
 ///
 /// A client that is connected to UCP instead of an engine prefixes names with `NODE/`.
 pub(crate) fn container_names(

@@ -203,8 +203,8 @@ impl Volume {
     }
 }
 
-/// Returns the local path of the directory `path` on the NFS server `server`. If several mounts contain it, the most
-/// specific one is used. The format of `mountinfo` is described in proc(5).
+/// Returns the local path of the directory `path` on the NFS server `server`. If several mounts contain that directory,
+/// the most specific one is used. The format of `mountinfo` is described in proc(5).
 fn find_nfs_mount(mountinfo: &[u8], server: &str, path: &str) -> Option<PathBuf> {
     let path = Path::new(path);
     let mut best_length = None;

@@ -158,8 +158,8 @@ impl Product for Msr {
     }
 }
 
-/// Picks the image of the API container, whose pod can also have sidecar containers. This is the first image with `api`
-/// in its name, or else the first image.
+/// Picks the image of the API container from the images of its pod, which can also have sidecar containers. The first
+/// image with `api` in its name is chosen, or else the first image of all.
 fn api_image(images: &[String]) -> Option<&String> {
     let mut images = images.iter().filter(|image| !image.is_empty());
     let is_api = |image: &&String| base_name_str(image).contains("api");

@@ -31,8 +31,8 @@ pub fn in_order(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<usize> 
 
 /// Returns the time of each backup, corrected so that it agrees with the sequence numbers.
 ///
-/// A time that contradicts the sequence numbers is replaced by the nearest trusted time before it in the series. If
-/// there is none, the first trusted time after it is used.
+/// The largest set of times that agrees with the sequence numbers is trusted. Every other backup gets the time of the
+/// nearest trusted backup before it. If there is none, it gets the time of the first trusted backup after it.
 pub fn plausible_times(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<Option<Timestamp>> {
     let mut times: Vec<Option<Timestamp>> = positions.iter().map(|position| position.taken).collect();
 
@@ -50,16 +50,26 @@ pub fn plausible_times(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<
         // Times in the future are not trusted. If all times are in the future, this machine's clock is the wrong one.
         let past: Vec<NumberedBackup> = backups.iter().filter(|backup| backup.taken <= latest).copied().collect();
         let candidates = if past.is_empty() { &backups } else { &past };
-        let mut trusted = longest_ascent(candidates).into_iter().peekable();
+        let candidate_times: Vec<Timestamp> = candidates.iter().map(|backup| backup.taken).collect();
+        let mut trusted = candidates
+            .iter()
+            .zip(longest_ascent(&candidate_times))
+            .filter_map(|(backup, is_in_ascent)| is_in_ascent.then_some(backup))
+            .peekable();
 
         let mut previous_trusted_time = None;
-        for backup in backups {
-            if trusted.next_if_eq(&backup).is_some() {
+        for backup in &backups {
+            let is_trusted = trusted.next_if_eq(&backup).is_some();
+            if is_trusted {
                 previous_trusted_time = Some(backup.taken);
+                continue;
             }
+
             let next_trusted_time = trusted.peek().map(|next| next.taken);
-            if let Some(time) = times.get_mut(backup.index) {
-                *time = previous_trusted_time.or(next_trusted_time).or(*time);
+            if let Some(replacement) = previous_trusted_time.or(next_trusted_time)
+                && let Some(time) = times.get_mut(backup.index)
+            {
+                *time = Some(replacement);
             }
         }
     }
@@ -75,18 +85,19 @@ struct NumberedBackup {
     index: usize,
 }
 
-/// Returns the longest subsequence of `backups` whose times never decrease. If there are several, it returns one that
-/// ends late in the series.
-fn longest_ascent(backups: &[NumberedBackup]) -> Vec<NumberedBackup> {
+/// Finds the longest subsequence of `times` that never decreases, and returns for each time whether it is part of it.
+/// For example, in `[10, 70, 12, 13]` every time except 70 is part of it.
+///
+/// If several subsequences are equally long, the one that ends with the earliest time is chosen.
+pub(crate) fn longest_ascent<T: Ord>(times: &[T]) -> Vec<bool> {
     // This is the standard algorithm for the longest increasing subsequence (patience sorting). `ends[n]` is the index
     // of the earliest time that ends a subsequence of length `n + 1`.
     let mut ends: Vec<usize> = Vec::new();
-    // `predecessors[i]` is the index of the backup that precedes backup `i` in its subsequence.
+    // `predecessors[i]` is the index that precedes `i` in its subsequence.
     let mut predecessors: Vec<Option<usize>> = Vec::new();
-    let time = |index: usize| backups.get(index).map(|backup| backup.taken);
-    for index in 0..backups.len() {
-        // The current time can extend a subsequence of this length, but no longer one.
-        let length = ends.partition_point(|end| time(*end) <= time(index));
+    for (index, time) in times.iter().enumerate() {
+        // `length` is the length of the longest subsequence to which `time` can be appended.
+        let length = ends.partition_point(|end| times.get(*end).is_some_and(|end_time| end_time <= time));
         predecessors.push(length.checked_sub(1).and_then(|shorter| ends.get(shorter).copied()));
         match ends.get_mut(length) {
             Some(end) => *end = index,
@@ -94,14 +105,15 @@ fn longest_ascent(backups: &[NumberedBackup]) -> Vec<NumberedBackup> {
         }
     }
 
-    let mut chosen = Vec::new();
+    let mut is_in_ascent = vec![false; times.len()];
     let mut next = ends.last().copied();
     while let Some(index) = next {
-        chosen.extend(backups.get(index).copied());
+        if let Some(mark) = is_in_ascent.get_mut(index) {
+            *mark = true;
+        }
         next = predecessors.get(index).copied().flatten();
     }
-    chosen.reverse();
-    chosen
+    is_in_ascent
 }
 
 #[cfg(test)]

@@ -77,7 +77,8 @@ pub struct Inspection {
     pub family: String,
     /// Whether any machine may add to the series. This is the case if the data does not belong to one machine.
     pub is_shared: bool,
-    /// A key that is needed to use the content of the archive, but not to open it, such as the unlock key of a swarm.
+    /// A key that protects data inside the archive, such as the unlock key of a swarm. The archive itself can be opened
+    /// without this key.
     pub unlock_key: Option<Secret>,
     /// Facts for the receipt, such as versions and addresses. Each is a name and an escaped value.
     pub facts: Vec<(&'static str, String)>,

@@ -107,7 +107,7 @@ pub(crate) fn id(file: &File) -> io::Result<FileId> {
     file.metadata().map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
-/// Removes the file with this `id`. Fails if another file has replaced it at `path`. A missing file is not an error.
+/// Removes the file with this `id`. Fails if `path` now names another file. A missing file is not an error.
 pub(crate) fn remove(path: &Path, id: FileId) -> io::Result<()> {
     let removed = std::fs::symlink_metadata(path).and_then(|found| {
         if (found.dev(), found.ino()) == id {
@@ -182,7 +182,8 @@ pub(crate) fn copy(
     if bytes == expected_bytes && size_and_times()? == before { Ok(bytes) } else { Err(changed_error()) }
 }
 
-/// Converts an error from writing to the archive, and recovers its real cause if that is the target or a stop request.
+/// Converts an error from writing to the archive, and recovers the real cause: a failure of the target, or a stop
+/// request.
 pub(crate) fn write_error(error: io::Error, context: &BackupContext) -> BackupError {
     match error.downcast::<publish::PublishError>() {
         Ok(error) => error.into(),

@@ -342,7 +342,7 @@ pub trait Unpublished: Debug + Send {
 /// failure.
 ///
 /// The target holds one such report for each product and machine, or for each series if the series is known. Nothing is
-/// written if the disk of the target is not mounted. This report is called a *trace*.
+/// written if the disk of the target is not mounted.
 pub fn write_refusal_report(mut receipt: Receipt, target: &Target, required_mount: Option<&Path>) {
     let is_mounted =
         target.directory().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());

@@ -11,8 +11,8 @@
 //! A stop request, a stall, a write error or a panic terminates the whole group, unless the program has already exited.
 //! The group gets SIGTERM, and SIGKILL after a grace period.
 //!
-//! If veritar itself is killed by SIGKILL, the program keeps running until its next write fails. A command with a
-//! watchdog gets SIGTERM at once instead.
+//! If veritar itself is killed by SIGKILL, the program keeps running until its next write fails. A command can ask for
+//! a watchdog, which is a second process that sends SIGTERM at once in that case.
 
 mod command;
 mod watchdog;
@@ -68,7 +68,7 @@ pub struct CommandRun {
 /// secrets. If they arrive faster than `progress` handles them, some are skipped.
 ///
 /// `stop` is checked twenty times a second, but not during a write to `out`. A writer that can block for a long time
-/// must therefore check it itself. `out` is not flushed.
+/// must therefore check `stop` itself. `out` is not flushed.
 ///
 /// # Errors
 /// Fails if the exit code is not 0, or the output is incomplete.

@@ -61,7 +61,8 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
     let mut attempts = 0;
     for group in group_by_secret(series) {
         // The newest group that gives an answer decides whether the secrets have changed. An archive can also fail to
-        // open because it is damaged. Ruling that out means reading all of it, so it is only done for this group.
+        // open because it is damaged. To rule out damage, the whole archive must be read, so this is only done for the
+        // deciding group.
         let is_first_answer = opened.is_empty() && changed_since.is_none();
         for receipt in group {
             if attempts == MAX_ATTEMPTS {
@@ -123,7 +124,7 @@ fn is_encrypted_alike(first: &Receipt, second: &Receipt) -> bool {
     first.is_unencrypted() == second.is_unencrypted() && first.recipients() == second.recipients()
 }
 
-/// The secrets without which a backup is of no use.
+/// The secrets that are needed to restore a backup.
 pub(crate) struct BackupSecrets {
     passphrases: Vec<Secret>,
     /// The digests of the keys of `--recipient`.

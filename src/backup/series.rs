@@ -17,12 +17,13 @@ use veritar_verify::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, 
 use crate::naming::hostname;
 use crate::publish::History;
 
-/// The maximum number of former host names in a receipt. The list is needed after older receipts are pruned: if a name
-/// from it writes again, that host is a clone and was not renamed.
+/// The maximum number of former host names in a receipt. If a host writes a backup under one of these names again, it
+/// is a clone and there was no rename. The list preserves the names after their receipts are pruned.
 const MAX_FORMER_HOSTS: usize = 100;
 
-/// The clocks of two machines can differ by this much.
-const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
+/// The time by which the boots of two hosts must overlap to prove that both ran at once. A shorter overlap may only be
+/// a difference between their clocks.
+const BOOT_OVERLAP_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
 /// The number of hexadecimal digits in a valid `/etc/machine-id`.
 const MACHINE_ID_DIGITS: usize = 32;
@@ -80,8 +81,9 @@ pub fn join_series(
         }
     }
 
-    // Some receipts do not name the machine that wrote them. The first machine that continues their series adopts them.
-    // Its later receipts repeat the claim, so that the claim survives pruning.
+    // Some receipts do not name the machine that wrote them. The first machine that continues their series adopts them,
+    // by setting `owns_unnamed`. Every later receipt of that machine repeats the flag, so that pruning does not lose
+    // it.
     if let Some(machine) = &mut receipt.machine {
         let has_unnamed = receipts.iter().any(|earlier| earlier.machine.is_none());
         let has_adopted =
@@ -249,11 +251,11 @@ impl<'a> SeriesPattern<'a> {
     }
 }
 
-/// Returns whether two hosts were running at the same time, which proves that one is not the other under a new name.
-/// This is the case if `other` made a backup after `machine` had booted, but with a different boot ID.
+/// Returns whether two hosts were running at the same time, which rules out a rename. This is the case if `other` made
+/// a backup after `machine` had booted, but with a different boot ID.
 fn ran_at_the_same_time(machine: &Machine, other: &Machine, other_backup_time: Timestamp) -> bool {
     let (Some(boot), Some(other_boot)) = (&machine.boot, &other.boot) else { return false };
-    boot.id != other_boot.id && other_backup_time.duration_since(boot.started) > CLOCK_TOLERANCE
+    boot.id != other_boot.id && other_backup_time.duration_since(boot.started) > BOOT_OVERLAP_TOLERANCE
 }
 
 /// Returns the names that `host` had before. The list begins with the oldest name.
@@ -305,8 +307,8 @@ fn warn_about_other_machines(
     }
 }
 
-/// Warns if this host has archives of the same product in another series that the user has not ended. This happens when
-/// its cluster was replaced. `others` are the receipts of all other series.
+/// Warns if this host has archives of the same product in another series, unless the user has ended that series. Such
+/// archives remain when the host's cluster is replaced. `others` are the receipts of all other series.
 fn warn_about_abandoned_series(
     receipt: &mut Receipt,
     series: &SeriesId,

@@ -78,7 +78,8 @@ impl Cleanup {
         Ok(Some(PendingRemoval { observed: AbsentPath::observe(&path), path }))
     }
 
-    /// Deletes the path if the command created it, and warns if that cannot be proved.
+    /// Deletes the path if the command created it, and warns if that cannot be proved. If the path may hold the only
+    /// copy of its data, the deletion is left to [`Self::finish_postponed`].
     pub(super) fn finish(&mut self, pending: PendingRemoval, context: &BackupContext) {
         let PendingRemoval { path, observed } = pending;
         if is_absent(&path) {

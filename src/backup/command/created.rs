@@ -55,7 +55,8 @@ pub(super) struct AbsentPath {
     /// The same path, with the symbolic links in its existing part resolved.
     resolved: PathBuf,
     mounts: BTreeSet<Mount>,
-    /// Everything that existed before the command was created at or before this time.
+    /// A time just before the start of the command. Every file that existed then has this creation time or an earlier
+    /// one.
     start: SystemTime,
 }
 
@@ -83,6 +84,7 @@ impl AbsentPath {
     /// [`Self::observe`].
     pub(super) fn prove_created(self) -> Result<CreatedPath, Doubt> {
         let (Some(parent_path), Some(name)) = (self.given.parent(), self.given.file_name()) else {
+            // A path without a file name is `/` or ends in `..`. It may name a directory that existed before the run.
             return Err(Doubt::Older(self.given));
         };
         let parent_path = parent_path.canonicalize().map_err(Doubt::io(parent_path))?;
@@ -107,13 +109,7 @@ impl AbsentPath {
             parent,
             parent_path,
         };
-        let mut has_older_content = false;
-        tree.walk(&mut |entry| {
-            if !entry.is_directory && entry.modified.is_none_or(|time| time <= tree.start) {
-                has_older_content = true;
-            }
-            Ok(())
-        })?;
+        let has_older_content = tree.check_all_entries()? == ContentAge::MayBeOlder;
         Ok(CreatedPath { tree, has_older_content })
     }
 }
@@ -160,8 +156,8 @@ struct Tree {
     /// The mount that every entry must be on.
     mount_id: u64,
     start: SystemTime,
-    /// The time at which the command had ended. An entry that seems to be created after it may really be old, if the
-    /// clock was set back.
+    /// A time after the end of the command. An entry with a later creation time is rejected: it may be an old entry
+    /// from before the clock was set back.
     end: SystemTime,
 }
 
@@ -173,7 +169,29 @@ struct OpenDirectory {
     unvisited: Vec<OsString>,
 }
 
+/// The age of the data in a tree, according to the modification times of its files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ContentAge {
+    /// Every file was modified during the run.
+    New,
+    /// At least one file has an earlier or unknown modification time.
+    MayBeOlder,
+}
+
 impl Tree {
+    /// Proves that every entry is on the expected mount and was created during the run. [`Self::walk`] performs these
+    /// checks, and fails if any entry does not pass. The same walk also finds out how old the data in the files is.
+    fn check_all_entries(&self) -> Result<ContentAge, Doubt> {
+        let mut age = ContentAge::New;
+        self.walk(&mut |entry| {
+            if !entry.is_directory && entry.modified.is_none_or(|time| time <= self.start) {
+                age = ContentAge::MayBeOlder;
+            }
+            Ok(())
+        })?;
+        Ok(age)
+    }
+
     /// Checks each entry and passes it to `visit`. A directory is visited after its content. The walk stops at the
     /// first entry that fails a check.
     fn walk(&self, visit: &mut Visitor<'_>) -> Result<(), Doubt> {

@@ -49,8 +49,8 @@ pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) ->
         _ => return Err(refusal(path, "it has both a -wal file and a -journal file")),
     }
 
-    // A large database is not copied into memory, so it was read later than its log. If it changed in the meantime, the
-    // log may not match it.
+    // A large database is not copied into memory, so it was read later than its log. If the database changed in
+    // between, the two may not match.
     if !snapshot.is_in_memory() && !snapshot.is_unchanged().map_err(|error| read_error(path, &error))? {
         return Err(PackError::DatabaseInUse { path: path_bytes.to_vec() }.into());
     }

@@ -22,11 +22,11 @@ pub(super) fn now(directory: &Path) -> SystemTime {
     }
 }
 
-/// Returns a time that separates old files from new ones. Files that exist now were created at or before it. The
-/// function waits until the clock has advanced, so that files created afterwards get a later time.
+/// Returns a time that separates old files from new ones. Every file that exists now has this creation time or an
+/// earlier one. The function waits until the clock has advanced, so that files created afterwards get a later time.
 pub(super) fn boundary(directory: &Path) -> SystemTime {
-    // The kernel gives some files an exact time, which can be ahead of its coarse clock. This pause lets the coarse
-    // clock catch up with any such file.
+    // The kernel stamps most files with a coarse clock, but some with the exact time, which can be ahead of that clock.
+    // This pause lets the coarse clock catch up with any such file.
     std::thread::sleep(KERNEL_STEP);
     let boundary = now(directory);
 

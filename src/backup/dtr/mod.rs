@@ -107,7 +107,10 @@ impl Dtr {
         }
 
         let is_word = !ucp_url.is_empty() && ucp_url.chars().all(|letter| letter.is_ascii_graphic());
-        if !is_word || ucp_url.starts_with('-') || ucp_url.contains('@') || ucp_url.starts_with("http://") {
+        let looks_like_option = ucp_url.starts_with('-');
+        let has_credentials = ucp_url.contains('@');
+        let is_plain_http = ucp_url.starts_with("http://");
+        if !is_word || looks_like_option || has_credentials || is_plain_http {
             return Err(BackupError::Usage(
                 "invalid URL of UCP; give a host or an https URL without user and password, such as \
                  https://ucp.example:443"
@@ -317,7 +320,7 @@ impl Product for Dtr {
                 Ok(ProductReport { warnings: logged_errors(&run).into_iter().collect(), ..ProductReport::default() })
             }
             Err(BackupError::Command(error)) => {
-                // If the client was killed, its container may have survived it.
+                // If the Docker client was killed, the container that it started may still be running.
                 if error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_)) {
                     context.notify(&format!(
                         "a container of {}:{} may still be running; check with docker container ls",

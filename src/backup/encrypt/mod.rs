@@ -107,8 +107,8 @@ impl ArchiveEncoding {
         self.compression.check()?;
         let keys = self.encryption.as_ref().map(MessageKeys::new).transpose()?;
 
-        // `encoder` is created before its stages, so that an error below drops it. That closes the writer, and the
-        // unfinished stages cannot write their trailers.
+        // `encoder` is created before the encryptor and the compressor. If one of them fails to start, `encoder` is
+        // dropped and closes the writer, so that nothing more can be written.
         let mut encoder = ArchiveEncoder { writer: SharedWriter::new(out), compressor: None };
         let encryptor = match keys {
             None => Encryptor::None(encoder.writer.share()),

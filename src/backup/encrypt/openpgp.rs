@@ -1,8 +1,8 @@
 //! Writes an OpenPGP message.
 //!
-//! The archive is wrapped in a literal data packet, which is encrypted with a random session key into an SEIPD packet.
-//! The session-key packets at the start hold that key, encrypted once for each recipient (PKESK) and each passphrase
-//! (SKESK).
+//! The archive is wrapped in a literal data packet, which is encrypted with a random session key. The result is the
+//! encrypted data packet (SEIPD). The session-key packets at the start hold that key, encrypted once for each recipient
+//! (PKESK) and each passphrase (SKESK).
 //!
 //! ```text
 //! PKESK … SKESK … SEIPD( literal( the archive ) )

@@ -9,9 +9,9 @@
 //! sequoia has a writer for this packet, but it is too slow: a backup of 1 GiB took 2.0 times as long as `tar | gpg`,
 //! compared with 0.9 times for this module. Speed matters because a service may be down during the backup.
 //!
-//! The difference is the hash. sequoia uses a slow variant of SHA-1 that detects collision attacks. The random prefix
-//! already prevents such attacks, so this module uses plain SHA-1, on another thread. AES then limits the throughput,
-//! to 0.85 GB/s.
+//! The hash causes this difference. sequoia uses a slow variant of SHA-1 that detects collision attacks. The random
+//! prefix already prevents such attacks, so this module uses plain SHA-1, on another thread. AES then limits the
+//! throughput, to 0.85 GB/s.
 
 use std::io::{self, Write};
 

@@ -1,8 +1,8 @@
 //! Provides a writer that several encoders share, and that can be closed.
 //!
 //! Encoders write their trailers when they are dropped. If an archive is abandoned, the writer is closed first, so that
-//! these trailers go nowhere. The writer also keeps the first error of the inner writer, because encoders wrap it in
-//! errors of their own.
+//! these trailers go nowhere. The writer also keeps the first error of the inner writer, because encoders hide that
+//! error inside their own.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -10,9 +10,9 @@
 //! archive.
 //!
 //! The registry can accept pushes during the backup. A push writes the blobs first, and then the links to the layers,
-//! the manifest and the tag. veritar reads them in the opposite order, so every link that it archives points to a file
-//! that it has yet to read and that already exists. Packing in reverse name order achieves this: `repositories` comes
-//! before `blobs`, `tags` before `revisions`, and `_manifests` before `_layers`.
+//! the manifest and the tag. veritar reads them in the opposite order, so each link is read before its target. The
+//! target already exists by then, and therefore gets into the archive. Packing in reverse name order achieves this:
+//! `repositories` comes before `blobs`, `tags` before `revisions`, and `_manifests` before `_layers`.
 //!
 //! If a link or manifest is being written, veritar waits until it is complete. Deletions and garbage collection must
 //! not run during the backup.

@@ -98,8 +98,8 @@ impl Engine<'_> {
         }
     }
 
-    /// Returns the registry container of the replica. A removed container gives `None` and not an error, because its
-    /// volume can still exist.
+    /// Returns the registry container of the replica. If the container was removed, the result is `None`. That is not
+    /// an error, because the volume can still exist.
     fn registry(&self, replica: &str) -> Result<Option<Container>, BackupError> {
         match Container::inspect(self.docker, &format!("dtr-registry-{replica}"), self.context) {
             Ok(container) => Ok(Some(container)),

@@ -200,8 +200,8 @@ fn lock_and_inspect(
 
     let pruner = Pruner::new(&directory, options.retention, Arc::clone(&context.stop));
     let series = join_series(receipt, &inspection, &pruner, options, context)?;
-    // This run must sort after every earlier failure. Its number normally ensures that, but the number is derived from
-    // the receipts, and is too low if the user has moved some of them away.
+    // This run must sort after every earlier failure. Its sequence number normally ensures that. However, the number is
+    // derived from the receipts, so it is too low if the user has moved receipts away.
     receipt.sequence = receipt.sequence.max(directory.last_failed_sequence(&series.id));
     Ok(InspectedBackup { inspection, directory, series, pruner })
 }
@@ -261,7 +261,8 @@ fn prepare(
     // The receipt and the read-back need at least one digest.
     let requested = options.verify.read.archive_hashes;
     let hashes = if requested.any() { requested } else { HashAlgorithms::SHA256 };
-    // The file is hashed only once. The verifier does it if it reads the final bytes, and otherwise the writer does.
+    // The file is hashed only once. If the verifier reads the bytes as they are written, it computes the digests.
+    // Otherwise the writer computes them.
     let (writer_hashes, verifier_hashes) = match verified {
         VerifiedBytes::AsWritten => (HashAlgorithms::NONE, hashes),
         VerifiedBytes::BeforeEncryption => (hashes, HashAlgorithms::NONE),
@@ -282,8 +283,8 @@ fn prepare(
     Ok(PreparedBackup { archive, writer, encoding, verified, verify })
 }
 
-/// Returns the archive whose size the verifier compares with that of the new one. This is the latest archive that still
-/// exists and has a comparable size.
+/// Returns the receipt of the latest archive that still exists and has a comparable size. The verifier compares the new
+/// archive's size with it.
 fn latest_comparable<'s>(receipt: &Receipt, series: &'s JoinedSeries, pruner: &Pruner) -> Option<&'s Receipt> {
     series.receipts.iter().rfind(|previous| pruner.is_present(previous) && receipt.comparable_bytes(previous).is_some())
 }
@@ -512,7 +513,8 @@ fn is_encrypted(outcome: &Outcome) -> bool {
     outcome.layers.iter().any(|layer| layer.format == "openpgp" && has_cipher(layer))
 }
 
-/// Returns whether the archive has readable data. A damaged message may have no known cipher although it is encrypted.
+/// Returns whether the archive is certainly not encrypted. A missing cipher only proves this if the archive passed,
+/// because damage can hide the cipher of an encrypted message.
 fn is_known_unencrypted(outcome: &Outcome) -> bool {
     let has_no_message = outcome.layers.iter().all(|layer| layer.format != "openpgp");
     has_no_message || (outcome.verdict == Verdict::Pass && !is_encrypted(outcome))

@@ -39,7 +39,8 @@ pub(super) fn join_series(
     Ok(series)
 }
 
-/// Records in `receipt` which earlier archives its secrets open, and warns if the secrets have changed.
+/// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets
+/// have changed.
 pub(super) fn identify_secrets(
     receipt: &mut Receipt,
     inspection: &Inspection,

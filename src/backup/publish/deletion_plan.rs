@@ -1,8 +1,10 @@
-//! Decides which archives of a series can be deleted. Backups, making room, dry runs and `prune` all use this plan.
+//! Decides which archives of a series can be deleted. The same plan is used after a backup, to free space before a
+//! backup, in dry runs, and by `prune`.
 //!
 //! Every archive is kept unless the retention policy lets it expire **and** it has a [`Witness`]: a newer archive that
 //! is kept, is intact now, backs up the same thing, opens with the same secret, and is not much smaller. This module
-//! does no I/O. When it needs to know whether an archive is intact, it asks for that in [`DeletionPlan::to_check`].
+//! does no I/O. When it needs to know whether an archive is intact, it lists the archive in [`DeletionPlan::to_check`],
+//! and the caller checks it.
 
 use std::collections::BTreeSet;
 
@@ -70,7 +72,7 @@ impl Inventory {
     }
 
     /// Returns the archives of a series, oldest first. Archives of other machines, of clones and of other entries of a
-    /// backup plan belong to other series, so they cannot be witnesses for these.
+    /// backup plan belong to other series, so they cannot be witnesses in this series.
     fn archives_of(&self, series: &SeriesId) -> Vec<&StoredArchive> {
         let in_series = self.archives.iter().zip(self.ids()).filter(|(_, id)| id == series);
         let mut archives: Vec<&StoredArchive> = in_series.map(|(archive, _)| archive).collect();
@@ -108,7 +110,7 @@ pub struct DeletionPlan<'i> {
     pub kept: Vec<(&'i Receipt, Vec<KeepReason>)>,
     /// Archives that would be witnesses if they were intact. The caller checks them, and plans again.
     pub to_check: Vec<&'i Receipt>,
-    /// Receipts whose archive is gone, and that are older than every archive that is kept.
+    /// Receipts whose archive is gone. Only receipts that are older than every kept archive are listed.
     pub obsolete_receipts: Vec<&'i Receipt>,
     /// Archives that differ from their receipts or cannot be read. They are neither counted nor deleted.
     pub suspect: Vec<&'i StoredArchive>,
@@ -157,6 +159,12 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
     plan.deletions.reverse();
     plan.kept.reverse();
 
+    add_suspect_and_obsolete(&mut plan, archives);
+    plan
+}
+
+/// Adds the archives whose files are suspect or missing to `plan`. Its list of kept archives must be complete.
+fn add_suspect_and_obsolete<'i>(plan: &mut DeletionPlan<'i>, archives: Vec<&'i StoredArchive>) {
     let oldest_kept = plan.kept.first().map(|(receipt, _)| receipt.order_in_series());
     for archive in archives {
         match archive.condition {
@@ -172,7 +180,6 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
             ArchiveCondition::Unchecked | ArchiveCondition::Intact | ArchiveCondition::NotWritten => {}
         }
     }
-    plan
 }
 
 /// The result of looking for a witness.
@@ -186,8 +193,8 @@ enum WitnessSearch<'i> {
 /// The conditions that a witness must meet within one series.
 struct WitnessConditions<'a> {
     decisions: &'a SeriesDecisions,
-    /// The host name before the last rename. The rename is only assumed: the old name may belong to a clone that still
-    /// exists, so archives under the new name must not replace its archives.
+    /// The host name before the last rename. The rename is only assumed, and the old name may belong to a clone that
+    /// still exists. An archive under the new name must therefore not replace one under the old name.
     previous_host: Option<&'a str>,
     released: Option<ReleasedSecrets<'a>>,
 }
@@ -253,8 +260,8 @@ impl<'a> WitnessConditions<'a> {
 }
 
 /// A change of secret that the user accepted with an earlier release of veritar. That release stored the identifiers of
-/// the old ("released") secrets, but not of the new one. The new secret is assumed to be that of the oldest archive
-/// that has none of the old secrets.
+/// the old ("released") secrets, but not of the new one. veritar therefore looks for the oldest archive without a
+/// released secret, and assumes that this archive has the new secret.
 struct ReleasedSecrets<'a> {
     ids: &'a BTreeSet<String>,
     /// The oldest archive whose secret is not in `ids`.

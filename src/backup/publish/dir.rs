@@ -19,7 +19,7 @@ use super::lock::{self, DirectoryLock};
 pub(super) struct Dir {
     pub(super) path: PathBuf,
     pub(super) file: File,
-    /// The lock of the directory, which only runs that write archives hold.
+    /// The lock of the directory. It is `None` unless the directory was opened for writing archives.
     pub(super) lock: Option<DirectoryLock>,
     /// Whether the directory is shared. New files are then readable by all users, and are not synced to the disk.
     pub(super) is_shared: bool,

@@ -234,8 +234,8 @@ impl HiddenArchive {
 
     fn remove(&mut self) -> Result<(), PublishError> {
         if let Some(file) = self.file.take() {
-            // The file is truncated first. A child process that is just starting has a copy of the descriptor, which
-            // would keep the space in use.
+            // The file is truncated first. A child process that is just starting has a copy of the descriptor, so
+            // removing the file alone would not free its space.
             let _ = file.set_len(0);
             drop(file);
             self.dir.remove(&self.partial).map_err(PublishError::io("remove", self.partial_path()))?;

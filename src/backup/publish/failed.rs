@@ -39,7 +39,7 @@ impl TargetDirectory {
 struct FailedRun {
     archive: String,
     report: String,
-    /// The number in the file names, which tells runs with one archive name apart.
+    /// The number in the file names, as in `NAME.failed.2`. It distinguishes runs whose archives have the same name.
     number: u32,
     state: ArchiveState,
     receipt: Receipt,
@@ -101,7 +101,8 @@ fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, P
         runs.push(FailedRun { archive, report: report.clone(), number, state, receipt: receipt.without_details() });
     }
 
-    // The series of a report can depend on the receipts, so both are passed. `zip` below ignores the receipts' IDs.
+    // The series of a report can depend on the receipts, so both are passed. The IDs of the reports come first, and
+    // `zip` below stops after them.
     let ids = history.decisions.ids(runs.iter().map(|run| &run.receipt).chain(&history.receipts));
     let mut selected = Vec::new();
     for (run, id) in runs.into_iter().zip(ids) {

@@ -72,8 +72,8 @@ pub trait Files: Debug + Send + Sync {
         Ok(())
     }
 
-    /// Creates a new small file. Its content must be unique to this run. If a request to an object store is retried and
-    /// finds the file, the content shows whether the first attempt created it.
+    /// Creates a new small file. Its content must be unique to this run. A retried request to an object store may find
+    /// that the file exists. The content then shows whether this run's first attempt created the file.
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError>;
 
     /// Writes a small file atomically, and replaces any existing one.

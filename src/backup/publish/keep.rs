@@ -6,7 +6,10 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use jiff::civil::Date;
 use jiff::tz::TimeZone;
+
+use crate::order::longest_ascent;
 
 const DAY: i64 = 86_400;
 
@@ -82,14 +85,12 @@ impl KeepReason {
 /// Returns the reasons to keep each archive, given the creation `times` of the archives from oldest to newest. An
 /// archive without a reason has expired.
 fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
-    let calendar = [
-        (KeepReason::Daily, retention.daily),
-        (KeepReason::Weekly, retention.weekly),
-        (KeepReason::Monthly, retention.monthly),
-        (KeepReason::Yearly, retention.yearly),
+    let mut calendar_rules = [
+        CalendarRule::new(KeepReason::Daily, retention.daily, day_of),
+        CalendarRule::new(KeepReason::Weekly, retention.weekly, week_of),
+        CalendarRule::new(KeepReason::Monthly, retention.monthly, month_of),
+        CalendarRule::new(KeepReason::Yearly, retention.yearly, year_of),
     ];
-    // For each calendar rule, these are the periods in which it already keeps an archive.
-    let mut covered_periods = [const { BTreeSet::new() }; 4];
     let max_age = i64::from(retention.within_days) * DAY;
 
     let mut reasons = Vec::new();
@@ -106,11 +107,11 @@ fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
             archive_reasons.push(KeepReason::Within);
         }
 
-        let rules = calendar.iter().zip(&mut covered_periods);
-        for (((reason, count), covered), period) in rules.zip(periods(*created)) {
+        let date = created.to_zoned_datetime(TimeZone::UTC).date();
+        for rule in &mut calendar_rules {
             // The first archive that the loop meets in a period is the newest one of that period.
-            if covered.len() < *count as usize && covered.insert(period) {
-                archive_reasons.push(*reason);
+            if rule.claim_period(date) {
+                archive_reasons.push(rule.reason);
             }
         }
         reasons.push(archive_reasons);
@@ -119,32 +120,71 @@ fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
     reasons
 }
 
-/// Applies [`keep`] twice: in the order of the sequence numbers, which is the order of `times`, and in the order of the
-/// times themselves. The two differ if a clock was wrong or directories were merged. An archive is kept if either order
-/// keeps it.
+/// Applies [`keep`] twice: to `times` as given, and to a chronologically sorted copy. An archive is kept if either
+/// order keeps it.
+///
+/// The caller lists the archives by their sequence numbers. That order is not chronological if a clock was wrong or
+/// directories were merged.
 pub(super) fn keep_in_both_orders(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
     let mut reasons = keep(times, retention);
     if times.is_sorted() {
         return reasons;
     }
 
-    let mut by_time: Vec<(&mut Vec<KeepReason>, Timestamp)> = reasons.iter_mut().zip(times.iter().copied()).collect();
-    by_time.sort_by_key(|(_, created)| *created);
-    let sorted: Vec<Timestamp> = by_time.iter().map(|(_, created)| *created).collect();
-    for ((by_sequence, _), by_time_reasons) in by_time.into_iter().zip(keep(&sorted, retention)) {
-        if by_sequence.is_empty() {
-            *by_sequence = by_time_reasons;
+    let mut chronological: Vec<(usize, Timestamp)> = times.iter().copied().enumerate().collect();
+    chronological.sort_by_key(|(_, created)| *created);
+    let (original_indexes, sorted_times): (Vec<usize>, Vec<Timestamp>) = chronological.into_iter().unzip();
+
+    // An archive that has expired in the first order gets its reasons from the second.
+    for (index, chronological_reasons) in original_indexes.into_iter().zip(keep(&sorted_times, retention)) {
+        if let Some(archive_reasons) = reasons.get_mut(index)
+            && archive_reasons.is_empty()
+        {
+            *archive_reasons = chronological_reasons;
         }
     }
     reasons
 }
 
-/// Identifies the day, week, month and year of a time. Each is a pair of a year and a number within that year.
-fn periods(time: Timestamp) -> [(i16, i16); 4] {
-    let date = time.to_zoned_datetime(TimeZone::UTC).date();
-    let year = date.year();
+/// Identifies a day, week, month or year, as a pair of a year and a number within that year.
+type Period = (i16, i16);
+
+/// A rule that keeps one archive in each period, such as [`Retention::daily`].
+struct CalendarRule {
+    reason: KeepReason,
+    max_periods: u32,
+    period_of: fn(Date) -> Period,
+    /// The periods in which the rule already keeps an archive.
+    claimed: BTreeSet<Period>,
+}
+
+impl CalendarRule {
+    fn new(reason: KeepReason, max_periods: u32, period_of: fn(Date) -> Period) -> Self {
+        Self { reason, max_periods, period_of, claimed: BTreeSet::new() }
+    }
+
+    /// Claims the period of `date` for an archive. Returns `false` if the rule has reached its limit, or already keeps
+    /// an archive in that period.
+    fn claim_period(&mut self, date: Date) -> bool {
+        self.claimed.len() < self.max_periods as usize && self.claimed.insert((self.period_of)(date))
+    }
+}
+
+fn day_of(date: Date) -> Period {
+    (date.year(), date.day_of_year())
+}
+
+fn week_of(date: Date) -> Period {
     let week = date.iso_week_date();
-    [(year, date.day_of_year()), (week.year(), week.week().into()), (year, date.month().into()), (year, 0)]
+    (week.year(), week.week().into())
+}
+
+fn month_of(date: Date) -> Period {
+    (date.year(), date.month().into())
+}
+
+fn year_of(date: Date) -> Period {
+    (date.year(), 0)
 }
 
 /// Returns the age of each archive in seconds for [`Retention::within_days`], with the newest archive first. In case of
@@ -201,34 +241,4 @@ impl Gaps {
         let is_longest = gap > self.second_longest;
         if is_longest { self.usual } else { gap.min(2 * self.usual + DAY) }
     }
-}
-
-/// Finds the longest subsequence of `times` that never decreases, and returns for each time whether it is part of it.
-/// If there are several, it chooses the one with the earliest times.
-fn longest_ascent(times: &[i64]) -> Vec<bool> {
-    // This is the standard algorithm for the longest increasing subsequence (patience sorting). `ends[n]` is the index
-    // of the earliest time that ends a subsequence of length `n + 1`.
-    let mut ends: Vec<usize> = Vec::new();
-    // `previous[i]` is the index that precedes `i` in its subsequence.
-    let mut previous: Vec<Option<usize>> = Vec::new();
-    let time = |index: usize| times.get(index).copied().unwrap_or(i64::MAX);
-    for (index, current) in times.iter().enumerate() {
-        // The current time can extend a subsequence of this length, but no longer one.
-        let length = ends.partition_point(|end| time(*end) <= *current);
-        previous.push(length.checked_sub(1).and_then(|shorter| ends.get(shorter).copied()));
-        match ends.get_mut(length) {
-            Some(end) => *end = index,
-            None => ends.push(index),
-        }
-    }
-
-    let mut is_in_ascent = vec![false; times.len()];
-    let mut next = ends.last().copied();
-    while let Some(index) = next {
-        if let Some(mark) = is_in_ascent.get_mut(index) {
-            *mark = true;
-        }
-        next = previous.get(index).copied().flatten();
-    }
-    is_in_ascent
 }

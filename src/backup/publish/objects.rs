@@ -2,7 +2,8 @@
 //! hidden name.
 //!
 //! A store cannot lock a directory, and finishing an upload replaces any object of the same name. A run therefore first
-//! reserves the name of its archive by creating a small object, which only one run can do. The receipt is written last.
+//! reserves the name of its archive by creating a small object, the *reservation*. The store lets only one run create
+//! that object. The receipt is written last.
 
 use std::collections::BTreeMap;
 use std::collections::hash_map::RandomState;
@@ -190,7 +191,7 @@ impl Files for ObjectDirectory {
     }
 
     /// Always returns `false`. The bucket's policy decides who can write, and the credentials of a backup cannot read
-    /// it.
+    /// that policy.
     fn is_writable_by_all(&self) -> io::Result<bool> {
         Ok(false)
     }

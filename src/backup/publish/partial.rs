@@ -63,7 +63,8 @@ pub(super) fn remove_leftovers(dir: &Dir) -> Result<Vec<Leftover>, PublishError>
     let mut leftovers = Vec::new();
     for (name, host) in partials {
         let Ok(Some(stat)) = dir.stat(name) else { continue };
-        let kept = if !dir::is_regular_file(&stat) || stat.st_uid != own_uid {
+        let is_own_file = dir::is_regular_file(&stat) && stat.st_uid == own_uid;
+        let kept = if !is_own_file {
             Some("another user owns it")
         } else if host != *HOST && now.saturating_sub(dir::modified(&stat)) < MAX_IDLE_SECONDS {
             Some("another host may be writing it; it is removed when it has not changed for a day")

@@ -128,7 +128,7 @@ pub(crate) struct FoundReceipt {
     pub file: String,
     /// Whether the file is the report on a failed run.
     pub is_failure: bool,
-    /// Whether the file is the empty report that a failed run leaves when it cannot write a real one.
+    /// Whether the file is an empty report. A failed run leaves an empty file if it cannot write the content.
     pub is_bare_failure: bool,
     /// Whether the archive of a receipt exists, and has the size that the receipt gives.
     pub has_archive: bool,

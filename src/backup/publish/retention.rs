@@ -110,8 +110,8 @@ impl Pruner {
         expired
     }
 
-    /// Frees space before `next` is written. It deletes the archives that `next` will cause to expire, but only those
-    /// that already have a witness among the existing archives.
+    /// Frees space before `next` is written. The policy is applied as if `next` existed. However, `next` cannot be a
+    /// witness, so an archive is only deleted if an existing archive replaces it.
     pub(crate) fn make_room(&mut self, next: &Receipt) -> Expired {
         self.run_with_next(self.mode, next, ArchiveCondition::NotWritten)
     }

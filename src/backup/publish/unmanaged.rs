@@ -10,7 +10,7 @@ use super::names;
 use super::receipts::History;
 use crate::naming::has_time_suffix;
 
-/// The maximum number of such archives that get a warning of their own.
+/// The maximum number of archives without a receipt that are named in warnings.
 const MAX_NAMED: usize = 20;
 
 impl History {

@@ -17,7 +17,8 @@ const SEIPD: u8 = 18;
 /// The tag of GnuPG's own AEAD packet.
 const GNUPG_AEAD: u8 = 20;
 
-/// The size of the four parameters of an AEAD packet: version, cipher, mode and chunk size.
+/// The size of the four parameters of a packet with authenticated encryption (AEAD): version, cipher, mode and chunk
+/// size.
 const PARAMETER_BYTES: usize = 4;
 const SALT_BYTES: usize = 32;
 
@@ -59,8 +60,8 @@ pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
 }
 
 /// Returns the number of unencrypted bytes at the start of an encrypted packet, or `None` for an unknown kind of
-/// packet. The number depends on the version and the mode, so it can grow until `known`, the bytes read so far,
-/// includes them.
+/// packet. `known` holds the bytes that were read so far. The number depends on the version and the mode, so it is only
+/// a lower bound until `known` includes those fields.
 fn parameter_bytes(tag: u8, known: &[u8]) -> Option<usize> {
     match (tag, known) {
         // The first byte is the version. Version 1 has no other parameters.

@@ -1,7 +1,7 @@
 //! Starts, monitors and terminates a child process that leads its own process group.
 //!
-//! Dropping a [`ChildProcess`] terminates the group and waits for it. The group is only signalled before its leader is
-//! reaped, because its ID could belong to another group afterwards.
+//! Dropping a [`ChildProcess`] terminates the group and waits for it. Signals are only sent before the child is reaped,
+//! because the system may then reuse the group's ID.
 
 use std::ffi::OsStr;
 use std::io::{self, Read as _, Write as _};

@@ -78,7 +78,8 @@ impl Redactor {
     }
 
     /// Returns a place near `position` at which an unfinished `line` can be split without splitting a secret. If
-    /// `position` is inside a secret, this is the start of the secret, or its end if it starts the line.
+    /// `position` is inside a secret, the start of that secret is returned. For a secret at the very start of the line,
+    /// its end is returned instead.
     pub(super) fn cut(&self, line: &[u8], position: usize) -> usize {
         match self.ranges(line).into_iter().find(|(from, to)| *from < position && position < *to) {
             Some((0, to)) => to,

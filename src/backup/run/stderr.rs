@@ -158,7 +158,7 @@ impl LineSplitter {
         }
         self.line.extend_from_slice(bytes);
 
-        // An overlong line is split. Its end stays in the buffer, because it may be the start of a secret.
+        // An overlong line is split. Its last bytes stay in the buffer, because they may be the start of a secret.
         let longest = self.redactor.longest();
         while self.line.len() > MAX_LINE_BYTES.saturating_add(2 * longest) {
             let cut = self.redactor.cut(&self.line, self.line.len() - longest.max(1));

@@ -379,7 +379,7 @@ fn check_series(
     last_good: Option<&FoundRun>,
     max_age: Option<Duration>,
 ) -> (Overall, Option<String>) {
-    // A backup that passed ends a sequence of failures even if its archive was moved away later.
+    // A run that passed resolves the failures before it, even if its archive was moved away later.
     let has_last_run_failed = !failures_after(runs, |run| run.kind != RunKind::Failed).is_empty();
     let is_unlocked = last_good.is_some_and(|run| run.receipt.is_unlocked());
     let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());

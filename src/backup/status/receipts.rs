@@ -82,8 +82,9 @@ pub(super) fn read(
     Ok((series, decisions))
 }
 
-/// Assigns the refused runs to series. They ended before the inspection, so their reports name no series. Such a run
-/// counts for every series of the same product on its machine. If there is none, it forms a series of its own.
+/// Assigns the refused runs to series. A refused run ended before the product was inspected, so its report names no
+/// series. Such a run counts for every series of the same product on its machine. If there is none, it forms a series
+/// of its own.
 fn add_refused(series: &mut RunsBySeries) {
     let refused: Vec<_> = series.extract_if(.., |(_, id), _| id.name.is_empty()).collect();
     for ((product, id), runs) in refused {
@@ -131,7 +132,7 @@ impl FoundRun {
         if self.receipt.archive.is_empty() {
             self.receipt.created > other.receipt.created
         } else {
-            // A failed run shares its number with the next good run, so an equal number means that it came earlier.
+            // A failed run shares its number with the next good run, so with equal numbers the failed run came first.
             self.sequence > other.sequence
         }
     }

@@ -42,8 +42,8 @@ const REPLY_MARGIN: Duration = Duration::from_secs(30);
 /// The interval at which the stop flag is checked while the engine starts.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// If the helper has started the engine without a request from veritar, it waits this long before it checks that the
-/// engine is still running.
+/// The pause before the helper checks that the engine is still running. It only applies if the helper has started the
+/// engine without a request from veritar.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
 /// Runs `work` between stopping and starting the engine. An engine that does not come back is reported to `context`.
@@ -75,17 +75,8 @@ pub(super) fn with_engine_stopped<T>(
         // restarts the engine itself, and ignores any stop request, because the engine must come back.
         _ => plan.restart(&context.ignoring_stop()).err(),
     };
-    match failure {
-        None => {}
-        Some(RestartFailure { is_engine_down: true, error, .. }) => {
-            let command = plan.start.describe();
-            context.alarm(&format!("THE ENGINE MAY BE DOWN; run this by hand now:\n\n    {command}\n\n{error}"));
-            context.add_error(BackupError::Refused(format!("THE ENGINE IS DOWN: {error}; run `{command}` by hand")));
-        }
-        Some(RestartFailure { is_engine_down: false, error, .. }) => {
-            context.alarm(&error);
-            context.add_error(BackupError::Refused(error));
-        }
+    if let Some(failure) = failure {
+        report_failure(failure, plan, context);
     }
 
     if is_overdue {
@@ -96,6 +87,19 @@ pub(super) fn with_engine_stopped<T>(
         )));
     }
     work_result
+}
+
+/// Raises an alarm about a failed restart, and records it as an error of the run.
+fn report_failure(failure: RestartFailure, plan: &RestartPlan, context: &BackupContext) {
+    let RestartFailure { is_engine_down, error, .. } = failure;
+    if is_engine_down {
+        let command = plan.start.describe();
+        context.alarm(&format!("THE ENGINE MAY BE DOWN; run this by hand now:\n\n    {command}\n\n{error}"));
+        context.add_error(BackupError::Refused(format!("THE ENGINE IS DOWN: {error}; run `{command}` by hand")));
+    } else {
+        context.alarm(&error);
+        context.add_error(BackupError::Refused(error));
+    }
 }
 
 /// The helper's report on restarting the engine.
@@ -172,7 +176,9 @@ impl Helper {
     /// An error means that veritar was asked to stop, and that the helper continues alone. Waiting could then deadlock:
     /// if veritar's unit is ordered after docker.service, systemd only starts the engine after veritar has ended.
     fn restart(mut self, context: &BackupContext) -> Result<Option<RestartReport>, BackupError> {
-        let can_go_on_alone = self.input.write_all(b"restart\n").is_ok() && has_systemd();
+        let is_requested = self.input.write_all(b"restart\n").is_ok();
+        // Under systemd, the helper has a unit of its own, so it can finish the restart after veritar has ended.
+        let can_go_on_alone = is_requested && has_systemd();
         let mut last_reply = Instant::now();
         while last_reply.elapsed() < self.reply_timeout {
             if can_go_on_alone {
@@ -281,7 +287,7 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
 /// point, and may stop the engine again.
 fn keep_engine_running(plan: &RestartPlan, is_overdue: bool, context: &BackupContext) -> Result<(), RestartFailure> {
     if is_overdue {
-        // One check is enough, because veritar is alive and checks again itself.
+        // One check is enough, because veritar is still alive, and repeats the restart itself.
         std::thread::sleep(SETTLE_TIME);
         return plan.ensure_running(context);
     }

@@ -121,8 +121,9 @@ struct InspectedNode {
     unlock_key: Option<Secret>,
     /// Whether there are other managers, whose backups must not run at the same time.
     has_other_managers: bool,
-    /// Whether the swarm has a leader.
-    has_quorum: bool,
+    /// Whether the swarm should have a quorum after the restart. This is `false` only if a query has shown that the
+    /// swarm has no leader.
+    expects_quorum: bool,
     /// The containers that Docker does not start again with the engine.
     containers: Containers,
 }
@@ -131,7 +132,8 @@ struct InspectedNode {
 struct DowntimeCheck {
     /// The number of managers, if it is known.
     managers: Option<usize>,
-    has_quorum: bool,
+    /// See [`InspectedNode::expects_quorum`].
+    expects_quorum: bool,
     containers: Containers,
     warnings: Vec<String>,
 }
@@ -197,7 +199,7 @@ impl Swarm {
             start_timeout: *start_timeout,
             max_downtime: *max_downtime,
             directory: inspected.node.path.clone(),
-            has_quorum: inspected.has_quorum,
+            has_quorum: inspected.expects_quorum,
             containers: inspected.containers.clone(),
             release_lock: None,
             unlock_key: if *leave_locked { None } else { inspected.unlock_key.clone() },
@@ -209,7 +211,8 @@ impl Swarm {
     fn check_manager(&self, info: &EngineInfo) -> Result<(), BackupError> {
         let state = info.swarm.local_node_state;
         let is_manager = info.swarm.control_available == Some(true);
-        // A manager that was started without a quorum waits for the others forever.
+        // A transient state, such as `pending`, normally ends within seconds. But a manager that was started without a
+        // quorum stays in that state until the other managers return.
         let is_waiting = state.is_transient() && is_manager;
         let is_usable =
             matches!(state, NodeState::Active | NodeState::Locked) || (is_waiting && self.options.allow_quorum_loss);
@@ -277,7 +280,8 @@ impl Swarm {
         }
         if info.swarm.local_node_state == NodeState::Locked {
             warnings.push("the node was already locked before the backup and is not connected to its swarm".to_owned());
-            return Ok(DowntimeCheck { managers: None, has_quorum: true, containers, warnings });
+            // A locked node cannot be asked about its swarm, so the normal case is assumed.
+            return Ok(DowntimeCheck { managers: None, expects_quorum: true, containers, warnings });
         }
 
         let Some(managers) = Managers::query_if_quorum(docker, *allow_quorum_loss, context)? else {
@@ -286,7 +290,7 @@ impl Swarm {
                  --force-new-cluster` on this node makes a new one from its state"
                     .to_owned(),
             );
-            return Ok(DowntimeCheck { managers: None, has_quorum: false, containers, warnings });
+            return Ok(DowntimeCheck { managers: None, expects_quorum: false, containers, warnings });
         };
         if !allow_quorum_loss {
             managers.check_without(&node.node_id)?;
@@ -297,7 +301,7 @@ impl Swarm {
                     .to_owned(),
             );
         }
-        Ok(DowntimeCheck { managers: Some(managers.count()), has_quorum: true, containers, warnings })
+        Ok(DowntimeCheck { managers: Some(managers.count()), expects_quorum: true, containers, warnings })
     }
 }
 
@@ -370,14 +374,14 @@ impl Product for Swarm {
                            supports only backups of a stopped engine";
             DowntimeCheck {
                 managers: None,
-                has_quorum: true,
+                expects_quorum: true,
                 containers: Containers::default(),
                 warnings: vec![warning.to_owned()],
             }
         } else {
             self.check_downtime(&node, &info, context)?
         };
-        let DowntimeCheck { managers, has_quorum, containers, warnings } = downtime;
+        let DowntimeCheck { managers, expects_quorum, containers, warnings } = downtime;
 
         let host = sanitize(&info.name);
         let version = sanitize(&info.server_version);
@@ -407,7 +411,7 @@ impl Product for Swarm {
             expected_bytes,
             unlock_key,
             has_other_managers,
-            has_quorum,
+            expects_quorum,
             containers,
         });
         Ok(Inspection {

@@ -23,7 +23,7 @@ const LOCK: &str = "veritar-backup";
 /// The label that stores the ID of the node that holds the lock.
 const NODE_LABEL: &str = "veritar.node";
 
-/// The maximum number of backups of other managers that a run waits for.
+/// A run waits for at most this many backups of other managers.
 const MAX_TURNS: usize = 32;
 
 /// The managers of a swarm.

@@ -54,12 +54,13 @@ pub(super) struct RestartPlan {
     pub(super) max_downtime: Duration,
     /// The Swarm directory, which every backup of the node locks.
     pub(super) directory: PathBuf,
-    /// Whether the swarm had a quorum before. Without one, the node cannot become active.
+    /// Whether the swarm had a quorum before the backup. If that is unknown, it is assumed. Without a quorum, the node
+    /// cannot become active.
     pub(super) has_quorum: bool,
     /// The containers to start after the engine.
     pub(super) containers: Containers,
-    /// The command that releases the backup lock of the swarm. The helper runs it after the start if veritar has ended
-    /// by then.
+    /// The command that releases the backup lock of the swarm. If veritar has ended by the time the engine is back, the
+    /// helper process (see `downtime.rs`) runs this command.
     pub(super) release_lock: Option<Command>,
     /// Whether an autolocked node stays locked.
     pub(super) leave_locked: bool,
@@ -268,8 +269,8 @@ pub(super) fn check_configuration(
 
     let validate = match node.engine_process() {
         // The check uses the options of the running engine, because some options conflict with keys in the file. The
-        // options can contain passwords, and the receipt records every command line. A shell therefore reads them from
-        // /proc.
+        // options can contain passwords, and the receipt records every command line. A shell therefore reads the
+        // options from /proc, so that they never appear in the recorded command.
         Some(process) => {
             let script = format!("tail -z -n +2 /proc/{process}/cmdline | xargs -0 dockerd --validate");
             Command::new("sh").args(["-c", &script])

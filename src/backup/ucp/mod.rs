@@ -5,8 +5,8 @@
 //! docker container run … backup                ──► archive, on standard output or in a file (--file)
 //! ```
 //! A passphrase is passed in the environment of the Docker client, never as an argument. If UCP does not read it from
-//! there, the command is run again with `--no-passphrase`, and veritar encrypts the archive itself. If the client is
-//! terminated, veritar also stops its container.
+//! there, the command is run again with `--no-passphrase`, and veritar encrypts the archive itself. If the Docker
+//! client is terminated, veritar also stops the container of the backup command.
 
 mod encryption;
 mod errors;
@@ -235,7 +235,8 @@ impl Ucp {
             command = command.arg("--no-passphrase");
         }
         if let Some((_, file)) = output {
-            // UCP only accepts the value of --include-logs after `=`. Otherwise, it writes logs.
+            // UCP only accepts the value of --include-logs after `=`. With the value as a separate argument, UCP would
+            // write logs.
             command = command.args(["--file", file, "--include-logs=false"]);
         }
         command

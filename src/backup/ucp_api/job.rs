@@ -179,8 +179,8 @@ impl BackupJob<'_> {
         ))
     }
 
-    /// Copies the file of a complete backup to `out`. `own_copy` is set as soon as the file is known to be the one that
-    /// UCP wrote, so that the caller can report it even after an error.
+    /// Copies the file of a complete backup to `out`. `own_copy` is set as soon as UCP's file is identified, so that
+    /// the caller can report the file even after an error.
     pub(super) fn collect(
         &self,
         id: &str,

@@ -53,7 +53,7 @@ pub struct UcpApiOptions {
     pub host_path: Option<String>,
     /// The local mount of that directory. Without it, the archive stays on the manager and is not verified.
     pub collect: Option<PathBuf>,
-    /// Whether to keep UCP's own copy after the archive is published.
+    /// Whether to keep the file that UCP wrote (its *own copy*) after the archive is published.
     pub keep_copy: bool,
     /// How long to wait for another backup that is running. If this is `None`, such a backup is an error.
     pub wait: Option<Duration>,
