@@ -120,6 +120,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "verify/records/",
             "verify/search/",
             "verify/directory.rs",
+            "cli/commands/backup/notify.rs",
             "backup/publish",
             "backup/run",
             "backup/swarm",

@@ -211,7 +211,8 @@ impl<'a> ListComparison<'a, '_> {
             let count = match result {
                 Some(Compared::Yes) => &mut counts.compared,
                 Some(Compared::WithoutChecksum) => &mut counts.without_checksum,
-                Some(Compared::No) | None => &mut counts.outside,
+                Some(Compared::No) => &mut counts.not_computed,
+                None => &mut counts.outside,
             };
             *count = count.saturating_add(1);
         }

@@ -175,10 +175,12 @@ fn file_map(content: &[u8]) -> Option<Vec<(u32, u32)>> {
     const CHECKSUMS: [usize; 2] = [520, 504];
     let number = |at: usize| bytes_at(content, at).map(u32::from_le_bytes);
     let checksum = |end: usize| content.get(..end).map(crc32c::checksum);
-    if !CHECKSUMS.into_iter().any(|end| checksum(end) == number(end)) {
+    // A file of an older version ends before the first of these offsets.
+    let candidates = || CHECKSUMS.into_iter().filter_map(|end| checksum(end).zip(number(end)));
+    if !candidates().any(|(computed, stored)| computed == stored) {
         // The map of a big-endian server is valid, but it is treated as empty.
-        let is_of_other_order = |end: usize| checksum(end) == number(end).map(u32::swap_bytes);
-        return if CHECKSUMS.into_iter().any(is_of_other_order) { Some(Vec::new()) } else { None };
+        let is_big_endian = candidates().any(|(computed, stored)| computed == stored.swap_bytes());
+        return is_big_endian.then(Vec::new);
     }
 
     // The file has a magic number, the number of pairs, and then the pairs.

@@ -49,8 +49,8 @@ pub fn corpora(test: &str) -> Option<PathBuf> {
     folder
 }
 
-/// Programs that `.ci/run` cannot install everywhere. Tests that need one are skipped in CI if it is missing.
-const OPTIONAL_PROGRAMS: &[&str] = &[];
+/// Programs that `.ci/run` does not install. Tests that need one are skipped in CI if it is missing.
+const OPTIONAL_PROGRAMS: &[&str] = &["node_modules/.bin/azurite-blob"];
 
 /// Whether a program is installed. If it is not, see [`report_missing_program`].
 pub fn program(test: &str, name: &str) -> bool {

@@ -142,11 +142,11 @@ pub fn data_files() -> Vec<Member> {
         file("backup_label", BACKUP_LABEL),
         file("PG_VERSION", "15\n"),
         file("base/5/PG_VERSION", "15\n"),
-        file("base/5/pg_filenode.map", [0; 512]),
+        file("base/5/pg_filenode.map", file_map(&[])),
         file("base/5/16385", [1; 8_192]),
         file("postgresql.conf", ""),
         file("pg_hba.conf", "local all all peer\n"),
-        file("global/pg_filenode.map", [0; 512]),
+        file("global/pg_filenode.map", file_map(&[])),
         file("global/pg_control", control_file(6, CONTROL_LAYOUTS[1])),
         file("pg_xact/0000", [0x55; 8_192]),
         file("pg_multixact/offsets/0000", [0; 8_192]),
@@ -166,15 +166,16 @@ pub fn stopped_postgres() -> Vec<Member> {
     members.retain(|member| member.name != "backup_label" && member.name != "base/5/16385");
     let control = members.iter_mut().find(|member| member.name == "global/pg_control").unwrap();
     control.content = Some(control_file(1, CONTROL_LAYOUTS[1]));
-    members.iter_mut().find(|member| member.name == "global/pg_filenode.map").unwrap().content = Some(file_map());
+    members.iter_mut().find(|member| member.name == "global/pg_filenode.map").unwrap().content =
+        Some(file_map(&[[1_262, 1_262]]));
     members.push(file("global/1262", database_table(&[(5, "postgres")])));
     members.push(file(&format!("pg_wal/{WAL_NAME}"), wal));
     members
 }
 
-/// A `pg_filenode.map` in which the table `pg_database` has the file 1262.
-fn file_map() -> Vec<u8> {
-    let numbers = [0x0059_2717_u32, 1, 1_262, 1_262];
+/// A `pg_filenode.map` of PostgreSQL 15, with pairs of a table's OID and the number of its file.
+fn file_map(pairs: &[[u32; 2]]) -> Vec<u8> {
+    let numbers = [&[0x0059_2717, u32::try_from(pairs.len()).unwrap()], pairs.as_flattened()].concat();
     let mut map: Vec<u8> = numbers.iter().flat_map(|number| number.to_le_bytes()).collect();
     // 62 pairs have room.
     map.resize(504, 0);
