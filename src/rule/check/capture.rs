@@ -15,8 +15,8 @@ use crate::table::{Spanned, TableReader, values};
 const MAX_REGEX_BYTES: usize = 1 << 20;
 
 impl Checker<'_> {
-    /// Reads the identifier and the source of a capture. It also returns the table, whose remaining keys can only be
-    /// read once all groups are known.
+    /// Reads the identifier and the source of a capture. It also returns the table, so that the caller can read
+    /// `severity`, `why` and `fix` later: the two texts may name a group that a later capture defines.
     pub(super) fn capture<'t>(&mut self, table: TableReader<'t>) -> (String, Option<RuleKind>, TableReader<'t>) {
         let mut table = table.reserve(&["when"]);
         let id = self.rule_id(&mut table);

@@ -17,6 +17,15 @@ pub(super) enum IdentifierKind {
     Rule,
 }
 
+/// The quantity that a table with `min` and `max` limits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Quantity {
+    /// The number of matching members. The minimum defaults to 1, and `max = 0` is rejected.
+    Count,
+    /// The size of a member. The minimum defaults to 0, and `max = 0` requires an empty file.
+    Size,
+}
+
 impl Checker<'_> {
     /// Reads `severity`, `why` and `fix`.
     pub(super) fn optional_overrides(&self, table: &mut TableReader<'_>) -> FindingOverrides {
@@ -72,19 +81,25 @@ impl Checker<'_> {
         }
     }
 
-    /// Reads `min`, which defaults to `default_min`, and `max`. If `default_min` is positive, `max = 0` is rejected.
-    pub(super) fn bounds(&self, mut table: TableReader<'_>, default_min: u64) -> Bounds {
+    /// Reads `min` and `max`.
+    pub(super) fn bounds(&self, mut table: TableReader<'_>, quantity: Quantity) -> Bounds {
         if !table.has("min") && !table.has("max") {
             self.problems.missing(table.span(), "`min` or `max` is required");
         }
+        let default_min = match quantity {
+            Quantity::Count => 1,
+            Quantity::Size => 0,
+        };
         let min = table.number("min").map_or(default_min, |min| min.value);
         let max = table.number("max");
         table.finish();
         match &max {
-            Some(Spanned { value: 0, span }) if default_min > 0 => {
+            Some(Spanned { value: 0, span }) if quantity == Quantity::Count => {
                 self.problems.invalid_with_help(span, "`max = 0` allows no entry", "use [[forbidden]] instead");
             }
-            Some(Spanned { value, span }) if *value < min && *value > 0 => {
+            // A maximum size of 0 is accepted without being compared with the minimum.
+            Some(Spanned { value: 0, .. }) => {}
+            Some(Spanned { value, span }) if *value < min => {
                 self.problems.invalid(span, format!("the maximum {value} is below the minimum {min}"));
             }
             _ => {}

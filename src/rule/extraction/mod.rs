@@ -13,19 +13,21 @@
 //! directory. That directory is assumed to start empty. The limits `unique-paths` and `symlink-bytes` bound the memory,
 //! and a finding reports when one is reached.
 //!
-//! In this module, a *place* is a path inside the extraction directory after links have been resolved.
+//! In this module, a *place* is a path inside the extraction directory after links have been resolved. Extractors
+//! differ when a member has the path of an earlier link: some replace the link, and others follow or keep it. One path
+//! can therefore resolve to several places.
 //!
 //! # Severities
-//! - **Written outside**: error. A member that goes through a link to the outside overwrites foreign files, as in
-//!   CPython before its filters (CVE-2025-4517), in node-tar by hard links, and in GNU tar by two archives
-//!   (CVE-2025-45582). Even a directory is harmful, because creating it over a link changes the target's mode.
+//! - **Written outside**: error. A member that goes through a link to the outside overwrites unrelated files. CPython
+//!   (CVE-2025-4517), node-tar and GNU tar (CVE-2025-45582) have all had such vulnerabilities. Even a directory is
+//!   harmful, because creating it over a link changes the target's mode.
 //! - **Symbolic link to the outside**, with nothing written through it: warning. System backups are full of absolute
 //!   links, but a second archive extracted to the same directory would follow them.
 //! - **Hard link** to a missing member, a directory or a later member: error, because it cannot be created.
 //! - **Hard link to a symbolic link**: warning, because systems disagree on whether to follow it. It is an error if the
 //!   symbolic link leads outside.
-//! - **Written over another member** through a link: a duplicate. It is also an error if every extractor would do so,
-//!   because the restored file is then not the member with that path.
+//! - **Written over another member** through a link: reported like any duplicate path. If all extractors would
+//!   overwrite that member, an error is added, because the restored file is then not the member with that path.
 //! - **Two types at one path**: error for a file and a directory, because no reader extracts both; warning for a link.
 //! - **Collisions**: warning. Where the backup was made, both paths existed, but on macOS and Windows one is lost, or a
 //!   link is taken for a directory (CVE-2026-23950).
@@ -69,8 +71,8 @@ pub struct ExtractionCheck {
     /// checked.
     max_path_bytes: u64,
     max_path_depth: u64,
-    /// A path without symbolic links is called *plain*. This is the longest plain prefix of the previous member's
-    /// directory. The next member is probably in the same directory, and its parents then need no check.
+    /// The longest prefix of the previous member's directory that is *plain*, which means free of symbolic links. The
+    /// next member is probably in the same directory, and its parents then need no check.
     plain_directory: ExtractedPath,
     /// The hard links whose target had not been seen when they were read.
     unresolved: Vec<UnresolvedLink>,
@@ -147,7 +149,7 @@ impl ExtractionCheck {
         }
 
         let has_plain_parent = unsafe_reason.is_none() && self.check_parents(entry, parent);
-        let follows_links = self.trace_destination(entry, path, name, previous, has_plain_parent);
+        let follows_links = self.place_member(entry, path, name, previous, has_plain_parent);
         if !follows_links && let Previous::Kind(previous) = previous {
             self.check_kind(entry, previous, kind);
         }
@@ -291,9 +293,10 @@ impl ExtractionCheck {
         is_plain
     }
 
-    /// Determines where a member is written, and reports problems with that destination. Returns whether the member is
-    /// written through a link.
-    fn trace_destination(
+    /// Determines where a member is written, and reports problems with that destination. It also records the member's
+    /// effect on later paths: a link is registered, and a directory may replace an earlier link. Returns whether the
+    /// member is written through a link.
+    fn place_member(
         &mut self,
         entry: &Entry<'_>,
         path: &[u8],
@@ -314,23 +317,23 @@ impl ExtractionCheck {
         }
 
         // `created` is where the member itself is created. If a link is already there and the extractor keeps it, the
-        // content and mode go to the link's `target` instead.
+        // content and mode go to the link's target instead, which is `redirected`.
         let created = self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Keep);
         let is_on_link =
             entry.kind != EntryKind::Symlink && created.inside.iter().any(|place| self.symlinks.is_link(place));
-        let target = is_on_link.then(|| self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Follow));
-        let written = target.as_ref().unwrap_or(&created);
-        let follows_links = written.follows_links || written.is_endless;
+        let redirected = is_on_link.then(|| self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Follow));
+        let destination = redirected.as_ref().unwrap_or(&created);
+        let follows_links = destination.follows_links || destination.is_endless;
 
-        if written.leads_outside && follows_links {
+        if destination.leads_outside && follows_links {
             self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
-        } else if written.is_endless {
+        } else if destination.is_endless {
             self.report_endless(entry, "written through");
-        } else if follows_links && entry.kind.is_file() && !self.leads_to_directory(path, &written.inside) {
+        } else if follows_links && entry.kind.is_file() && !self.link_target_exists(path, &destination.inside) {
             let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
             self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
         } else if follows_links {
-            let place = match written.inside.first() {
+            let place = match destination.inside.first() {
                 Some(place) => format!(" to {}", escaped_short(place.path())),
                 None => String::new(),
             };
@@ -338,10 +341,12 @@ impl ExtractionCheck {
         }
 
         // The destination is certain if all extractors resolve the path to the same single place.
-        let is_certain = target.is_none() && created.follows_links && created.inside.len() == 1;
-        let targets = target.iter().flat_map(|target| &target.inside);
-        let targets = targets.filter(|place| created.inside.iter().all(|known| known.path() != place.path()));
-        self.check_overwritten(entry, path, created.inside.iter().chain(targets), is_certain);
+        let is_certain = redirected.is_none() && created.follows_links && created.inside.len() == 1;
+        let additional_places = redirected
+            .iter()
+            .flat_map(|resolution| &resolution.inside)
+            .filter(|place| created.inside.iter().all(|known| known.path() != place.path()));
+        self.check_overwritten(entry, path, created.inside.iter().chain(additional_places), is_certain);
 
         match entry.kind {
             EntryKind::Symlink => self.add_symlink(entry, &created.inside, previous),
@@ -352,20 +357,17 @@ impl ExtractionCheck {
         follows_links
     }
 
-    /// Returns whether the target of a link in `path` is a directory from an earlier member. `places` are the
-    /// resolutions of `path`. If the path index is incomplete, the directory is assumed to exist.
-    fn leads_to_directory(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
-        let exists = |directory: &[u8]| directory.is_empty() || self.paths.kind(self.paths.hash(directory)).is_some();
-        let target = |place: &ExtractedPath| {
-            let (mut path, mut place) = (path, place.path());
-            // Strip the components after the link, because extraction creates those together with the member.
-            while path.contains(&b'/') && base_name(path) == base_name(place) {
-                path = parent_path(path);
-                place = parent_path(place);
-            }
-            place.to_vec()
-        };
-        self.paths.untracked > 0 || places.iter().any(|place| exists(&target(place)))
+    /// Returns whether the symbolic link that `path` goes through has an existing target: the extraction directory, or
+    /// an indexed path of any kind. `places` are the places that `path` may resolve to, and one with an existing target
+    /// is enough. If the path index is incomplete, the target is assumed to exist.
+    fn link_target_exists(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
+        if self.paths.untracked > 0 {
+            return true;
+        }
+        places.iter().any(|place| {
+            let target = link_target_prefix(path, place.path());
+            target.is_empty() || self.paths.kind(self.paths.hash(target)).is_some()
+        })
     }
 
     /// Adds `places` to the path index. They are the destinations of a member that is written through links. If an
@@ -422,11 +424,11 @@ impl ExtractionCheck {
     fn add_symlink(&mut self, entry: &Entry<'_>, places: &[ExtractedPath], previous: Previous) {
         let (mut leads_outside, mut is_endless) = (false, false);
         for place in places {
-            // Systems may refuse to replace an earlier file or directory by a link.
+            // Systems may refuse to replace an earlier file or directory by a link, so the link may not exist there.
             let is_other = |kind| kind != PathKind::Symlink;
-            let may_be_replaced = matches!(previous, Previous::Kind(kind) if is_other(kind))
+            let is_occupied = matches!(previous, Previous::Kind(kind) if is_other(kind))
                 || self.paths.kind(self.paths.hash(place.path())).is_some_and(is_other);
-            self.symlinks.add(place, entry.link, may_be_replaced);
+            self.symlinks.add(place, entry.link, is_occupied);
             self.leave_plain_directory(place.path());
             let target = self.resolve_link(place, entry.link);
             leads_outside |= target.leads_outside;
@@ -447,7 +449,8 @@ impl ExtractionCheck {
         self.symlinks.resolve(&directory, target, FinalLink::Follow)
     }
 
-    /// Checks the target of a hard link.
+    /// Resolves the target of a hard link, and reports a target that is unsafe, empty or unresolvable. Any other target
+    /// is passed on to [`Self::link_to_symlink`] if it is a symbolic link, or else to [`Self::check_hard_link_target`].
     fn add_hard_link(&mut self, entry: &Entry<'_>, path: &[u8], places: &[ExtractedPath], previous: Previous) {
         // If the member's own path is absolute, an absolute target just names another member.
         let is_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
@@ -488,22 +491,39 @@ impl ExtractionCheck {
         // The index already contains this hard link, which must not count as its own target.
         let has_earlier_member = matches!(previous, Previous::Kind(kind) if kind.is_member());
         let is_itself = *target == *path && !has_earlier_member;
-        let mut kinds: Vec<PathKind> = Vec::new();
-        if !is_itself {
-            kinds.extend(target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path))));
+        if is_itself {
+            self.add_unresolved(entry, &target);
+        } else {
+            self.check_hard_link_target(entry, &target, &target_paths);
         }
-        let name = || escaped_short(entry.link);
-        if kinds.iter().any(|kind| kind.is_directory()) {
-            let message = format!("hard link to {}, a directory, which no system allows", name());
+    }
+
+    /// Checks that the target of a hard link is already in the index, and is not a directory. `target_paths` are the
+    /// paths at which `target` may be found.
+    fn check_hard_link_target(&mut self, entry: &Entry<'_>, target: &[u8], target_paths: &[Cow<'_, [u8]>]) {
+        let kinds: Vec<PathKind> =
+            target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path))).collect();
+        let is_missing = kinds.is_empty();
+        if is_missing {
+            self.add_unresolved(entry, target);
+        } else if kinds.iter().any(|kind| kind.is_directory()) {
+            let message = format!("hard link to {}, a directory, which no system allows", escaped_short(entry.link));
             self.report(FindingTopic::Other, &code::ENTRY_HARDLINK, entry, &message);
-        } else if kinds.is_empty() && self.paths.untracked == 0 {
-            if to_u64(self.unresolved.len()) < self.max_findings {
-                let link =
-                    UnresolvedLink { target: self.paths.hash(&target), target_name: name(), location: location(entry) };
-                self.unresolved.push(link);
-            } else {
-                self.unresolved_dropped = self.unresolved_dropped.saturating_add(1);
-            }
+        }
+    }
+
+    /// Remembers a hard link whose target has not been seen, for [`Self::report_unresolved`].
+    fn add_unresolved(&mut self, entry: &Entry<'_>, target: &[u8]) {
+        // If the path index is incomplete, the target may be one of the members that it lacks.
+        if self.paths.untracked > 0 {
+            return;
+        }
+        if to_u64(self.unresolved.len()) < self.max_findings {
+            let target_name = escaped_short(entry.link);
+            let link = UnresolvedLink { target: self.paths.hash(target), target_name, location: location(entry) };
+            self.unresolved.push(link);
+        } else {
+            self.unresolved_dropped = self.unresolved_dropped.saturating_add(1);
         }
     }
 
@@ -576,6 +596,18 @@ impl ExtractionCheck {
         let message = || format!("{} has the path of {previous_name}", entry.kind.as_str());
         self.findings.add(FindingTopic::Other, &code::ENTRY_KIND_CHANGED, severity, entry, message);
     }
+}
+
+/// Returns the prefix of `resolved_path` that stands for the target of a link in `member_path`.
+///
+/// The components after the link are the same in both paths, so they are stripped. For example, if `link/a/b` resolves
+/// to `data/a/b`, the result is `data`.
+fn link_target_prefix<'p>(mut member_path: &[u8], mut resolved_path: &'p [u8]) -> &'p [u8] {
+    while member_path.contains(&b'/') && base_name(member_path) == base_name(resolved_path) {
+        member_path = parent_path(member_path);
+        resolved_path = parent_path(resolved_path);
+    }
+    resolved_path
 }
 
 /// Whether `path` is `directory` or below it.
