@@ -94,7 +94,8 @@ impl Checker<'_> {
             return None;
         }
 
-        let warnings = unused::warnings(&self.set, &self.probe_spans, &self.removed);
+        let warnings = self.warnings;
+        unused::add_warnings(&self.set, &self.probe_spans, &self.removed, &warnings);
         for id in dependent {
             warnings.invalid(&self.extends, format!("`without` also removes `{id}`, which needs what it removes"));
         }

@@ -20,6 +20,9 @@ impl Checker<'_> {
                 if key.is_none() && issuer.is_none() {
                     self.problems.missing(table.span(), "[[pair]] needs `key` or `issuer`");
                 }
+                if certificate.is_none() {
+                    self.warn_about_empty_list(kind, table, "certificate");
+                }
                 Relation::Pair { key, certificate: certificate?, issuer }
             }
             "issued" => {
@@ -36,6 +39,9 @@ impl Checker<'_> {
             "together" => {
                 table.require("of");
                 let of = self.named_entry(kind, table, "of");
+                if of.is_none() {
+                    self.warn_about_empty_list(kind, table, "of");
+                }
                 Relation::Together { needs: self.required_entries(kind, table, "needs"), of: of? }
             }
             "checksums" => {
@@ -59,6 +65,16 @@ impl Checker<'_> {
             }
         };
         Some(RuleKind::Relation(relation))
+    }
+
+    /// Warns that a relation is dropped because `key` is an empty list. This is not an error, because existing rule
+    /// files must still load.
+    ///
+    /// Callers need not rule out a missing or mistyped `key`: that is an error, and an invalid file has no warnings.
+    fn warn_about_empty_list(&self, relation: &str, table: &TableReader<'_>, key: &str) {
+        let message = format!("this [[{relation}]] checks nothing, because `{key}` is empty");
+        let help = format!("name an [[entry]] rule in `{key}`, or remove the [[{relation}]]");
+        self.warnings.invalid_with_help(&table.span(), message, help);
     }
 
     /// Like [`Self::named_entries`], for a key that takes a single rule.
@@ -122,5 +138,37 @@ impl Checker<'_> {
             return entries.into_iter().find(|(known, _)| *known == id.value).map(|(_, entry)| entry);
         }
         self.word(id, "[[entry]]", entries)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::Limits;
+
+    use crate::parse::parse_rules;
+
+    const HEADER: &str = r#"
+schema = 1
+id = "test"
+title = "Test"
+product = "Test"
+
+[[entry]]
+id = "key"
+path = "**/key.pem"
+probe = "private-key"
+why = "It is needed."
+"#;
+
+    #[test]
+    fn a_relation_with_an_empty_list_loads_with_a_warning() {
+        for (relation, keys, empty_key) in
+            [("pair", "key = 'key'\ncertificate = []", "certificate"), ("together", "needs = 'key'\nof = []", "of")]
+        {
+            let text = format!("{HEADER}[[{relation}]]\nid = 'relation'\n{keys}\n");
+            let set = parse_rules("test.toml", &text, &Limits::default()).unwrap();
+            let messages: Vec<&str> = set.warnings().iter().map(|warning| warning.message.as_str()).collect();
+            assert_eq!(messages, [format!("this [[{relation}]] checks nothing, because `{empty_key}` is empty")]);
+        }
     }
 }

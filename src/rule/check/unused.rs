@@ -25,17 +25,17 @@ struct Consumer {
     help: &'static str,
 }
 
-/// Returns warnings about unused probe results. Inherited rules get no warning: `probe_spans` holds only the file's own
+/// Adds warnings about unused probe results. Inherited rules get no warning: `probe_spans` holds only the file's own
 /// rules, with the position of their first probe.
 ///
 /// `removed` lists the table keys of the rules that `without` removes. The author evidently does not want such tables,
 /// so no warning suggests one.
-pub(super) fn warnings(
+pub(super) fn add_warnings(
     set: &RuleSetContent,
     probe_spans: &HashMap<String, Range<usize>>,
     removed: &[&str],
-) -> Problems {
-    let warnings = Problems::default();
+    warnings: &Problems,
+) {
     for consumer in consumers(set) {
         if consumer.tables.iter().any(|table| removed.contains(table)) {
             continue;
@@ -62,7 +62,6 @@ pub(super) fn warnings(
             );
         }
     }
-    warnings
 }
 
 fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
