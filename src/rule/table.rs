@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use strsim::levenshtein;
-use toml::de::{DeTable, DeValue};
+use toml::de::{DeInteger, DeTable, DeValue};
 
 use crate::problem::Problems;
 
@@ -136,8 +136,8 @@ impl<'t> TableReader<'t> {
     pub(crate) fn ratio(&mut self, key: &'static str) -> Option<Spanned<f64>> {
         self.read(key, "a number that is not negative", |value| {
             let text = match value {
-                DeValue::Integer(number) => number.as_str(),
-                DeValue::Float(number) => number.as_str(),
+                DeValue::Integer(number) => decimal_text(number)?,
+                DeValue::Float(number) => number.as_str().to_owned(),
                 _ => return None,
             };
             text.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0)
@@ -182,7 +182,7 @@ impl<'t> TableReader<'t> {
             let values = self.each(name, expected, items(value), |item| {
                 let value = match item.get_ref() {
                     DeValue::String(text) => text.as_ref().to_owned(),
-                    DeValue::Integer(number) => number.as_str().to_owned(),
+                    DeValue::Integer(number) => decimal_text(number)?,
                     DeValue::Boolean(yes) => yes.to_string(),
                     _ => return None,
                 };
@@ -314,6 +314,16 @@ fn items<'t>(value: &'t Value<'t>) -> Vec<&'t Value<'t>> {
     }
 }
 
+/// Returns an integer in decimal notation. Returns `None` if it is written in another radix and exceeds 128 bits.
+fn decimal_text(number: &DeInteger<'_>) -> Option<String> {
+    if number.radix() == 10 {
+        return Some(number.as_str().to_owned());
+    }
+    // TOML allows a sign only on decimal integers.
+    let value = u128::from_str_radix(number.as_str(), number.radix()).ok()?;
+    Some(value.to_string())
+}
+
 fn word(value: &DeValue<'_>) -> Option<String> {
     match value {
         DeValue::String(text) => Some(text.as_ref().to_owned()),
@@ -337,6 +347,17 @@ fn describe(value: &DeValue<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ratios_and_settings_honour_the_radix() {
+        let problems = Problems::default();
+        let toml = parse_toml("ratio = 0x10\nsetting = [0x10, 0xff, 0o17, 0b11, 10, -3]", &problems);
+        let mut table = TableReader::new(toml.get_ref(), 0..0, "the table", &problems);
+        assert_eq!(table.ratio("ratio").map(|ratio| ratio.value), Some(16.0));
+        let settings: Vec<String> = table.into_settings().into_iter().flat_map(|(_, texts)| values(texts)).collect();
+        assert_eq!(settings, ["16", "255", "15", "3", "10", "-3"]);
+        assert!(problems.is_empty());
+    }
 
     #[test]
     fn closest_finds_typing_errors_only() {
