@@ -93,38 +93,56 @@ fn assign_by_path<'a>(
     records: &'a [ArchiveRecord],
 ) -> Vec<Vec<usize>> {
     let separate_directories = separate_directories(&without_id);
-    let names: Vec<KnownNames<'_>> =
+    let known_clusters: Vec<KnownNames<'_>> =
         by_id.iter().map(|(id, archives)| KnownNames::new(id, archives, records)).collect();
 
     // A new cluster is keyed by the identifying words of its directory and, if necessary, by those of its file names.
     let mut new_clusters = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
     for (index, record) in without_id {
-        let is_known_directory = names.iter().any(|cluster| cluster.directories.contains(record.directory()));
+        let is_known_directory = known_clusters.iter().any(|cluster| cluster.directories.contains(record.directory()));
         let is_separate = !is_known_directory && separate_directories.contains(record.directory());
-        // This stays empty if the directory alone identifies the new cluster.
-        let mut name_words = BTreeSet::new();
-        if !is_separate {
-            match most_similar(&names, record) {
-                // The good backups of this cluster must not hide that another cluster has no readable backup.
-                Some(cluster) if cluster.is_other_site(record) => {}
-                Some(cluster) => {
-                    by_id.entry(cluster.id).or_default().push(index);
-                    continue;
-                }
-                // If no cluster is known at all, the archives of a directory belong together.
-                None if names.is_empty() => {}
-                None => name_words.extend(words(record.file_name())),
+        let placement = if is_separate { Placement::NewByDirectory } else { placement(&known_clusters, record) };
+        let name_words = match placement {
+            Placement::Known(id) => {
+                by_id.entry(id).or_default().push(index);
+                continue;
             }
-        }
+            Placement::NewByDirectory => BTreeSet::new(),
+            Placement::NewByFileName => words(record.file_name()).collect(),
+        };
         new_clusters.entry((site(record.directory()), name_words)).or_default().push(index);
     }
     new_clusters.into_values().collect()
 }
 
+/// The cluster that an archive without an identifier is assigned to.
+enum Placement<'a> {
+    /// The known cluster with this identifier.
+    Known(&'a str),
+    /// A new cluster that the directory alone identifies.
+    NewByDirectory,
+    /// A new cluster that the directory and the words of the file name identify together.
+    NewByFileName,
+}
+
+/// Decides whether `record` joins one of the known clusters or belongs to a new one.
+fn placement<'a>(known_clusters: &[KnownNames<'a>], record: &ArchiveRecord) -> Placement<'a> {
+    match most_similar(known_clusters, record) {
+        // An archive from another site starts a new cluster. If it joined the similar cluster, the good backups there
+        // would hide that the other site has no readable backup.
+        Some(cluster) if cluster.is_other_site(record) => Placement::NewByDirectory,
+        Some(cluster) => Placement::Known(cluster.id),
+        // If no cluster is known at all, the archives of a directory belong together.
+        None if known_clusters.is_empty() => Placement::NewByDirectory,
+        None => Placement::NewByFileName,
+    }
+}
+
 /// Merges pairs of clusters that look like one mixed-up backup set, such as the Swarm of one and the UCP of the other.
 ///
 /// Two clusters form such a pair if they have no part in common, all their archives are in one directory, and no third
-/// cluster uses that directory. The merged cluster keeps the identifier of the one whose parts come first.
+/// cluster uses that directory. The merged cluster keeps the identifier of the cluster that has the earliest part in
+/// the order Swarm, UCP, DTR, images.
 fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[ArchiveRecord], options: &AuditOptions) {
     let mut ids_by_directory = BTreeMap::<&str, BTreeSet<&str>>::new();
     let mut footprints = BTreeMap::<&str, Footprint<'_>>::new();

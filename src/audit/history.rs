@@ -71,12 +71,17 @@ impl<'a> History<'a> {
     /// Returns a message if the archive of `part` is much smaller than earlier ones from the same node.
     pub(crate) fn shrinkage(&self, part: &Part) -> Option<String> {
         let record = self.records.get(part.archive?)?;
-        let position = self.passed.iter().position(|passed| std::ptr::eq(*passed, record));
-        let before = self.passed.get(..position.unwrap_or(self.passed.len())).unwrap_or_default();
-        let earlier = before
-            .iter()
-            .filter(|earlier| earlier.part() == Some(part.kind) && earlier.captured("node") == record.captured("node"));
-        let earlier: Vec<&ArchiveRecord> = earlier.rev().take(MAX_COMPARED).copied().collect();
+        // `passed` is sorted by time and refers into `records`, so the address identifies the archive. An archive that
+        // did not pass is not in the list, and is compared with the newest ones that did.
+        let older = match self.passed.iter().position(|passed| std::ptr::eq(*passed, record)) {
+            Some(position) => self.passed.get(..position).unwrap_or_default(),
+            None => &self.passed,
+        };
+        let is_comparable = |other: &&ArchiveRecord| {
+            other.part() == Some(part.kind) && other.captured("node") == record.captured("node")
+        };
+        let earlier: Vec<&ArchiveRecord> =
+            older.iter().rev().copied().filter(is_comparable).take(MAX_COMPARED).collect();
 
         let shrunk: Vec<String> = MEASURES.iter().filter_map(|measure| measure.shrinkage(record, &earlier)).collect();
         if shrunk.is_empty() {

@@ -27,7 +27,8 @@ pub trait AuditedArchive {
     /// decides.
     fn part(&self) -> Option<PartKind>;
 
-    /// Returns whether the archive could back up any part, because it could not be read, decrypted or recognised.
+    /// Returns whether an error, such as a failure to read or decrypt the archive, leaves its part unknown. Such an
+    /// archive might be a backup of any of the parts. A readable file that merely matches no rule set does not count.
     fn is_unidentified(&self) -> bool;
 
     /// Returns the time of the backup from the first source that has one: the archive's content, its receipt, its file
@@ -45,11 +46,14 @@ impl AuditedArchive for ArchiveRecord {
         }
 
         // An intact archive that no rule set recognises is not a backup of a part, whatever its name says.
-        let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
-        if self.error.is_none() && errors.all(|finding| finding.code == code::RULES_NONE.id) {
+        let is_damage = |finding: &Finding| finding.severity == Severity::Error && finding.code != code::RULES_NONE.id;
+        let is_intact = self.error.is_none() && !self.findings.iter().any(is_damage);
+        if is_intact {
             return None;
         }
 
+        // A receipt uses the product names of `veritar backup`, which are also the words in file names. They include
+        // `images`, which `of_product` does not know.
         let from_receipt = self.receipt.as_ref().and_then(|receipt| PartKind::of_file_name(&receipt.product));
         from_receipt.or_else(|| PartKind::of_file_name(self.file_name()))
     }

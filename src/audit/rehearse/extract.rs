@@ -277,31 +277,40 @@ impl<'a, S: Select> Extractor<'a, S> {
     /// Creates a hard link to a file that was extracted earlier.
     fn link(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
         let refused = |reason: &str| refused(entry.path, reason);
-        let target = (self.select)(&normalized(entry.link)).map_err(|reason| refused(&reason))?;
-        let Some(target) = target else { return Err(refused("it is a hard link to a file that is not extracted")) };
-        if target.split(|byte| *byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
+        let original = (self.select)(&normalized(entry.link)).map_err(|reason| refused(&reason))?;
+        let Some(original) = original else { return Err(refused("it is a hard link to a file that is not extracted")) };
+        if original.split(|byte| *byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
             return Err(refused("it is a hard link that leads out of the directory"));
         }
 
-        let (target_parent, target_name) = split_path(&target);
-        let mut link = || {
-            let from = self.directory(target_parent)?.try_clone().map_err(|_| Errno::MFILE)?;
-            let target_status = statat(&from, target_name, AtFlags::SYMLINK_NOFOLLOW)?;
-            if FileType::from_raw_mode(target_status.st_mode) != FileType::RegularFile {
-                return Err(Errno::INVAL);
+        match self.link_to_regular_file(&original, path) {
+            Ok(LinkOutcome::Linked) => Ok(()),
+            Ok(LinkOutcome::NotRegularFile) | Err(Errno::NOENT | Errno::INVAL) => {
+                Err(refused("it is a hard link to a file that was not extracted"))
             }
-            if target == path {
-                return Ok(());
-            }
-            let (parent, name) = split_path(path);
-            let parent = self.directory(parent)?;
-            remove_file(parent, name)?;
-            linkat(&from, target_name, parent, name, AtFlags::empty())
-        };
-        match link() {
-            Err(Errno::NOENT | Errno::INVAL) => Err(refused("it is a hard link to a file that was not extracted")),
-            linked => linked.map_err(|error| failed(entry.path, error)),
+            Err(error) => Err(failed(entry.path, error)),
         }
+    }
+
+    /// Makes `path` a hard link to `original`, provided that `original` is a regular file.
+    fn link_to_regular_file(&mut self, original: &[u8], path: &[u8]) -> Result<LinkOutcome, Errno> {
+        let (original_parent, original_name) = split_path(original);
+        // The descriptor is duplicated because the next call of `directory` may close it. Duplicating fails when the
+        // process has too many open files, which is what `MFILE` means.
+        let original_directory = self.directory(original_parent)?.try_clone().map_err(|_| Errno::MFILE)?;
+        let status = statat(&original_directory, original_name, AtFlags::SYMLINK_NOFOLLOW)?;
+        if FileType::from_raw_mode(status.st_mode) != FileType::RegularFile {
+            return Ok(LinkOutcome::NotRegularFile);
+        }
+        if original == path {
+            return Ok(LinkOutcome::Linked);
+        }
+
+        let (parent, name) = split_path(path);
+        let parent = self.directory(parent)?;
+        remove_file(parent, name)?;
+        linkat(&original_directory, original_name, parent, name, AtFlags::empty())?;
+        Ok(LinkOutcome::Linked)
     }
 
     /// If `result` is an error, stores it and tells the walk to stop.
@@ -314,6 +323,14 @@ impl<'a, S: Select> Extractor<'a, S> {
             }
         }
     }
+}
+
+/// The result of an attempt to create a hard link in which no system call failed.
+enum LinkOutcome {
+    /// The path now refers to the original file.
+    Linked,
+    /// No link was created, because the original is not a regular file.
+    NotRegularFile,
 }
 
 impl<S: Select> Sink for Extractor<'_, S> {

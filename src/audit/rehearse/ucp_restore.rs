@@ -62,7 +62,8 @@ pub(super) fn rehearse(
     let mut captures = archive.outcome.rules.iter().flat_map(|set| &set.captures);
     let version = captures.find(|(name, _)| name == "version").map_or("latest", |(_, version)| version.as_str());
 
-    // The containers use a cgroup named after the work directory, so dropping the directory also removes the cgroup.
+    // The containers use a cgroup named after the work directory. When `WorkDir` is dropped, it removes both the
+    // directory and the cgroup of that name.
     let work = options.work_dir()?;
     let image = rehearsal.check_step("copy the images", || save_images(version, work.path(), options))?;
     rehearsal.step("decrypt", || copy_tar(archive, &work.path().join("backup.tar"), context))?;

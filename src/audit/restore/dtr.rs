@@ -129,8 +129,8 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
         set.ucp_url()
     );
 
-    // The commands form one block, so bash reads all of them before `read` prompts. Pasted lines are then not taken as
-    // answers.
+    // `PlannedRestoreStep::script` later wraps these commands in one block. Bash reads the whole block before `read`
+    // prompts, so pasted lines are not taken as answers.
     let mut commands: Vec<String> = create_volume.map(str::to_owned).into_iter().collect();
     commands.extend(
         [

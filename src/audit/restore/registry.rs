@@ -9,7 +9,10 @@ use crate::assessment::PartKind;
 use crate::record::AuditedArchive as _;
 use crate::registries::belongs_to_dtr;
 
-/// Returns whether the archive holds the images of a plain registry, as opposed to DTR, which names its blobs by ID.
+/// Returns whether the archive holds images that a registry can serve without DTR.
+///
+/// A missing metadata backup does not prove this. The archive must also not come from a DTR replica or storage
+/// directory, and its blobs must not be named by ID, as DTR names them.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
     let has_ids = archive.rules.iter().any(|rules| rules.id == "dtr-images-id");
     archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !has_ids
