@@ -32,10 +32,7 @@ impl Cluster {
 
     /// Returns whether one of `names`, as given to `--cluster` or `--ignore`, refers to this cluster.
     pub(crate) fn is_named_in(&self, names: &[String], records: &[ArchiveRecord]) -> bool {
-        names.iter().any(|name| {
-            self.id.as_ref().is_some_and(|id| id.starts_with(name))
-                || self.records(records).any(|record| record.is_of(name))
-        })
+        is_cluster_named_in(names, self.id.as_deref(), &self.archives, records)
     }
 
     /// Returns whether the cluster still has archives, and all of them belong to series that the user has ended.
@@ -43,6 +40,14 @@ impl Cluster {
         let mut existing = self.records(records).filter(|record| !record.is_deleted).peekable();
         existing.peek().is_some() && existing.all(|record| record.receipt.as_ref().is_some_and(|receipt| receipt.ended))
     }
+}
+
+/// Returns whether one of `names` is a prefix of the cluster's `id`, or names the origin of one of its `archives`.
+fn is_cluster_named_in(names: &[String], id: Option<&str>, archives: &[usize], records: &[ArchiveRecord]) -> bool {
+    names.iter().any(|name| {
+        id.is_some_and(|id| id.starts_with(name))
+            || archives.iter().filter_map(|index| records.get(*index)).any(|record| record.is_of(name))
+    })
 }
 
 /// Returns the clusters, and the record indexes of the archives that back up no part.
@@ -157,8 +162,12 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
 
     let is_wanted = |part: &PartKind| options.parts.is_empty() || options.parts.contains(part);
     // An ignored cluster is never merged, because `--ignore` would then also drop the archives of the other one.
-    let is_ignored = |id: &&str| options.ignored.iter().any(|ignored| id.starts_with(ignored));
-    for ids in ids_by_directory.values().filter(|ids| ids.len() == 2 && !ids.iter().any(is_ignored)) {
+    let ignored_ids: BTreeSet<&str> = clusters
+        .iter()
+        .filter(|(id, archives)| is_cluster_named_in(&options.ignored, Some(id), archives, records))
+        .map(|(id, _)| *id)
+        .collect();
+    for ids in ids_by_directory.values().filter(|ids| ids.len() == 2 && ids.is_disjoint(&ignored_ids)) {
         let mut pair: Vec<_> = ids.iter().filter_map(|id| Some((footprints.get(id)?, *id))).collect();
         pair.sort();
         if let [(first, first_id), (second, second_id)] = &pair[..]
@@ -273,4 +282,37 @@ fn most_similar<'c, 'a>(clusters: &'c [KnownNames<'a>], record: &ArchiveRecord) 
 fn common_components(left: &str, right: &str) -> usize {
     let common = left.split('/').zip(right.split('/')).take_while(|(left, right)| left == right).count();
     common + usize::from(left == right)
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+    use veritar_verify::document::{ReceiptSummary, Rule};
+
+    use super::*;
+
+    fn record(product: &str, cluster: &str, node: &str) -> ArchiveRecord {
+        let captures = BTreeMap::from([("cluster".into(), cluster.into()), ("node".into(), node.into())]);
+        ArchiveRecord {
+            source: format!("backups/{product}.tar"),
+            rules: vec![Rule { product: product.into(), captures, ..Rule::default() }],
+            receipt: Some(ReceiptSummary { series: format!("{product}-series"), ..ReceiptSummary::default() }),
+            ..ArchiveRecord::default()
+        }
+    }
+
+    #[test]
+    fn an_ignored_cluster_is_not_merged_with_its_complement() {
+        let records = [record("swarm", "old-cluster", "node-1"), record("ucp", "new-cluster", "node-2")];
+        let remaining_archives = |name: &str| -> Vec<Vec<usize>> {
+            let options = AuditOptions { ignored: vec![name.into()], ..AuditOptions::at(Timestamp::UNIX_EPOCH) };
+            let (mut found, _) = clusters(&records, &options);
+            found.retain(|cluster| !cluster.is_named_in(&options.ignored, &records));
+            found.into_iter().map(|cluster| cluster.archives).collect()
+        };
+        assert_eq!(remaining_archives("unrelated"), [[0, 1]]);
+        for name in ["old", "node-1", "swarm-series"] {
+            assert_eq!(remaining_archives(name), [[1]], "{name}");
+        }
+    }
 }
