@@ -95,17 +95,35 @@ pub fn time_in_name(name: &str) -> Option<Timestamp> {
 
 /// Parses the time in a file name. It is either seconds since 1970, or a date such as `2026-12-21` or `20261221` with
 /// an optional time such as `T0315` or `_03-15-00`. A date is interpreted as UTC.
+///
+/// Ten digits inside a hexadecimal word, as in `1234567890ab`, are probably part of an ID. They only count if the name
+/// states no other time, because a name such as `db1631549510.tar` has the same form.
 pub(crate) fn date_in(name: &str) -> Option<StatedTime> {
+    let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
+    let epoch_outside_ids = words.filter(|word| !is_hexadecimal_id(word)).find_map(epoch_in);
+    epoch_outside_ids.or_else(|| calendar_date_in(name)).or_else(|| epoch_in(name))
+}
+
+/// Returns whether `word` consists of hexadecimal digits, and at least one of them is a letter.
+fn is_hexadecimal_id(word: &str) -> bool {
+    word.bytes().all(|byte| byte.is_ascii_hexdigit()) && word.bytes().any(|byte| byte.is_ascii_alphabetic())
+}
+
+/// Parses the first run of exactly ten digits that starts with 1 as seconds since 1970.
+fn epoch_in(text: &str) -> Option<StatedTime> {
     static EPOCH: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"(?:^|[^0-9])(1[0-9]{9})(?:[^0-9]|$)").ok());
+    let found = EPOCH.as_ref()?.captures(text)?;
+    let time = Timestamp::from_second(found.get(1)?.as_str().parse().ok()?).ok()?;
+    Some(StatedTime { earliest: time, latest: time, has_zone: true })
+}
+
+/// Parses the first date in `name`, with the time of day if one follows.
+fn calendar_date_in(name: &str) -> Option<StatedTime> {
     static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
         let pattern = r"(?x) (?:^|[^0-9]) (20[0-9]{2}) (?: [_-](0[1-9]|1[0-2])[_-]([0-3][0-9]) | (0[1-9]|1[0-2])([0-3][0-9]) )
             (?: [T_.-]? ([01][0-9]|2[0-3]) [:_.-]? ([0-5][0-9]) (?: [:_.-]? ([0-5][0-9]) )? )? (?:[^0-9]|$)";
         Regex::new(pattern).ok()
     });
-    if let Some(found) = EPOCH.as_ref()?.captures(name) {
-        let time = Timestamp::from_second(found.get(1)?.as_str().parse().ok()?).ok()?;
-        return Some(StatedTime { earliest: time, latest: time, has_zone: true });
-    }
 
     let found = DATE.as_ref()?.captures(name)?;
     let number = |group| found.get(group).and_then(|digits| digits.as_str().parse::<i8>().ok()).unwrap_or_default();
@@ -137,6 +155,10 @@ mod tests {
             ("swarm_20261221T031500.tar.gz", "2026-12-21T03:15:00Z", "2026-12-21T03:15:00Z"),
             ("prod-dtr-2.9.4-2026-12-21_03-15.tgz", "2026-12-21T03:15:00Z", "2026-12-21T03:15:59Z"),
             ("swarm-20.10.24-manager1-1631549510+0200.tar", "2021-09-13T16:11:50Z", "2021-09-13T16:11:50Z"),
+            ("dtr-1234567890ab-2026-12-21.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
+            ("dtr-2026-12-21-a1234567890b.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
+            ("dtr-ab1234567890-1631549510+0200.tar", "2021-09-13T16:11:50Z", "2021-09-13T16:11:50Z"),
+            ("db1631549510+0200.tar", "2021-09-13T16:11:50Z", "2021-09-13T16:11:50Z"),
             ("backup20261221.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
             ("shop_2026_12_21.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
             ("2026-12-21-ucp.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
