@@ -28,7 +28,10 @@ use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 
-/// Reads `archive` and passes its members to `sink`. [Settle](Unsettled::settle) the result to get the sink back.
+/// Reads `archive` and passes its members to `sink`.
+///
+/// The sink receives members before the archive is fully authenticated. Call [`Unsettled::settle`] on the result: it
+/// discards everything that turned out to be untrustworthy, and returns the sink if its content can be trusted.
 ///
 /// ```
 /// use std::collections::BTreeMap;

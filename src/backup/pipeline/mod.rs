@@ -200,8 +200,9 @@ fn lock_and_inspect(
 
     let pruner = Pruner::new(&directory, options.retention, Arc::clone(&context.stop));
     let series = join_series(receipt, &inspection, &pruner, options, context)?;
-    // This run must sort after every earlier failure. Its sequence number normally ensures that. However, the number is
-    // derived from the receipts, so it is too low if the user has moved receipts away.
+    // Failed runs are ordered by sequence number and then by time, and the oldest are deleted first. The number of this
+    // run must therefore not be lower than that of an earlier failure. It was derived from the receipts of published
+    // archives, so it can be lower if the user has moved those receipts away.
     receipt.sequence = receipt.sequence.max(directory.last_failed_sequence(&series.id));
     Ok(InspectedBackup { inspection, directory, series, pruner })
 }
@@ -448,43 +449,44 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
 /// Records the result of [`stream`] in `result`. Returns the written archive if it is complete.
 fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut BackupResult) -> Option<WrittenArchive> {
     let StreamResult { archive, product_bytes, outcome } = streamed;
-    let written = match archive {
+    let mut written = match archive {
         Ok((report, written)) => {
             result.receipt.add_report(&report);
-            Some(written)
+            written
         }
-        Err(error) => {
-            result.errors.push(error);
-            None
-        }
-    };
-    let outcome = match outcome {
-        // Nothing was written, so the verdict means nothing.
-        Ok(_) if written.is_none() && product_bytes == 0 => return None,
-        Ok(outcome) => result.outcome.insert(outcome),
-        Err(error) => {
-            // If the archive is incomplete, the error that caused it is already recorded, and this one adds nothing.
-            let written = written?;
-            result.errors.push(error);
-            result.set_written(&written);
-            return Some(written);
+        Err(write_error) => {
+            result.errors.push(write_error);
+            // An error of the verifier adds nothing to the write error. Its verdict is only meaningful if the product
+            // wrote something.
+            if let Ok(outcome) = outcome
+                && product_bytes > 0
+            {
+                result.outcome = Some(outcome);
+            }
+            return None;
         }
     };
 
-    let mut written = written?;
-    // The verdict and the verifier's digests are only valid if the verifier has read every byte.
-    let expected_bytes = match verified {
-        VerifiedBytes::AsWritten => written.bytes(),
-        VerifiedBytes::BeforeEncryption => product_bytes,
-    };
-    if outcome.bytes == expected_bytes {
-        if verified == VerifiedBytes::AsWritten {
-            written = written.with_digests(outcome.digests);
+    match outcome {
+        Ok(mut outcome) => {
+            // The verdict and the verifier's digests are only valid if the verifier has read every byte.
+            let expected_bytes = match verified {
+                VerifiedBytes::AsWritten => written.bytes(),
+                VerifiedBytes::BeforeEncryption => product_bytes,
+            };
+            if outcome.bytes == expected_bytes {
+                if verified == VerifiedBytes::AsWritten {
+                    written = written.with_digests(outcome.digests);
+                }
+            } else if outcome.verdict == Verdict::Pass {
+                let message =
+                    format!("the verifier read only {} of {expected_bytes} bytes; please report this", outcome.bytes);
+                result.errors.push(BackupError::Refused(message));
+                outcome.verdict = Verdict::Inconclusive;
+            }
+            result.outcome = Some(outcome);
         }
-    } else if outcome.verdict == Verdict::Pass {
-        let message = format!("the verifier read only {} of {expected_bytes} bytes; please report this", outcome.bytes);
-        result.errors.push(BackupError::Refused(message));
-        outcome.verdict = Verdict::Inconclusive;
+        Err(verifier_error) => result.errors.push(verifier_error),
     }
     result.set_written(&written);
     Some(written)
@@ -513,8 +515,9 @@ fn is_encrypted(outcome: &Outcome) -> bool {
     outcome.layers.iter().any(|layer| layer.format == "openpgp" && has_cipher(layer))
 }
 
-/// Returns whether the archive is certainly not encrypted. A missing cipher only proves this if the archive passed,
-/// because damage can hide the cipher of an encrypted message.
+/// Returns whether the archive is certainly not encrypted. That is the case if it is not an OpenPGP message at all, or
+/// if it is a message that passed verification and has no cipher. In a message that did not pass, damage may have
+/// hidden the cipher.
 fn is_known_unencrypted(outcome: &Outcome) -> bool {
     let has_no_message = outcome.layers.iter().all(|layer| layer.format != "openpgp");
     has_no_message || (outcome.verdict == Verdict::Pass && !is_encrypted(outcome))

@@ -25,7 +25,8 @@ const NEXT_ARCHIVE: &str = ".next";
 /// The result of applying a retention policy. All lists have the oldest archive first.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Expired {
-    /// Archives that were deleted together with their receipts and PAR2 files, or would be in a dry run.
+    /// Archives that were deleted together with their receipts and PAR2 files, or would be in a dry run. This
+    /// includes archives that were already gone, and whose remaining files were deleted.
     pub archives: Vec<PathBuf>,
     /// Archives that are kept because their size differs from their receipt.
     pub mismatched: Vec<PathBuf>,
@@ -33,7 +34,8 @@ pub struct Expired {
     pub damaged: Vec<PathBuf>,
     /// Good archives that are kept, with the reasons.
     pub kept: Vec<(PathBuf, Vec<KeepReason>)>,
-    /// Messages about archives that have expired, but could not be deleted.
+    /// Messages about all other problems: a directory that cannot be read or trusted, an archive that could not be
+    /// checked or deleted, or an archive that is only kept because the newer ones are much smaller.
     pub warnings: Vec<String>,
 }
 
@@ -110,8 +112,8 @@ impl Pruner {
         expired
     }
 
-    /// Frees space before `next` is written. The policy is applied as if `next` existed. However, `next` cannot be a
-    /// witness, so an archive is only deleted if an existing archive replaces it.
+    /// Frees space before `next` is written. The policy counts `next` when it decides which archives have expired. An
+    /// expired archive is still only deleted if a newer, intact archive already exists to replace it.
     pub(crate) fn make_room(&mut self, next: &Receipt) -> Expired {
         self.run_with_next(self.mode, next, ArchiveCondition::NotWritten)
     }
@@ -220,8 +222,13 @@ impl Pruner {
         let mut removals: Vec<(&Receipt, Option<&String>)> = archives.chain(receipts_only).collect();
         removals.sort_by_key(|(receipt, _)| receipt.order_in_series());
         for (receipt, archive) in removals {
-            let parity = names::parity(receipt).filter(|file| is_file(&*self.files, file));
-            let contents: Vec<&str> = archive.into_iter().chain(parity).map(String::as_str).collect();
+            let mut contents: Vec<&str> = Vec::new();
+            if let Some(archive) = archive {
+                contents.push(archive);
+            }
+            let parity_files = names::parity(receipt).filter(|file| is_file(&*self.files, file));
+            contents.extend(parity_files.map(String::as_str));
+
             let deleted = match mode {
                 Mode::Delete => delete(&*self.files, &contents, &names::receipt(&receipt.archive)),
                 Mode::DryRun => Ok(()),

@@ -30,11 +30,18 @@ const STEPS_PER_ATTEMPT: u32 = 5;
 /// The first major version of the engine that supports `dockerd --validate`.
 const FIRST_VALIDATING_VERSION: u32 = 23;
 
-/// How long to wait for an engine whose start command failed.
+/// How long to wait for an engine that may already be running, although no start command has succeeded.
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The pause between two attempts to start the engine.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// A failed attempt raises an alarm once the restart has taken this long. An earlier failure may only be due to
-/// systemd's limit on starts per minute, which the next attempt resets.
+/// The wait after each start is split into this many parts, so that an engine that does not answer is reported before
+/// the whole timeout has passed.
+const WAITS_PER_ATTEMPT: u32 = 2;
+
+/// Failures raise no alarm until the restart has taken this long. A quick failure is often harmless: systemd limits the
+/// starts per minute, and veritar resets that limit before it tries again.
 const ALARM_DELAY: Duration = Duration::from_secs(5);
 
 /// How long to wait for `docker swarm unlock` if the swarm has no quorum. The key takes effect at once, but the command
@@ -89,40 +96,53 @@ impl RestartPlan {
 
     /// Starts the engine, repeatedly if necessary, until its node is back in the swarm. Then starts the containers.
     pub(super) fn restart(&self, context: &BackupContext) -> Result<(), RestartFailure> {
-        let restarted = self.start_engine(context);
-        if restarted.as_ref().is_err_and(|failure| failure.is_engine_down) {
-            return restarted;
-        }
+        // The containers are started whenever the engine runs, even if its node is not back in the swarm.
+        let node_failure = match self.start_engine(context) {
+            Ok(()) => None,
+            Err(failure) if failure.is_engine_down => return Err(failure),
+            Err(failure) => Some(failure),
+        };
+        let container_error = self.containers.start(&self.docker, context).err();
 
-        let Err(not_started) = self.containers.start(&self.docker, context) else { return restarted };
-        let not_back = restarted.err().map(|failure| format!("{}; ", failure.error)).unwrap_or_default();
-        let error = format!("{not_back}containers that were running did not start again: {not_started}");
+        let error = match (node_failure, container_error) {
+            (None, None) => return Ok(()),
+            (Some(failure), None) => return Err(failure),
+            (None, Some(error)) => format!("containers that were running did not start again: {error}"),
+            (Some(failure), Some(error)) => {
+                format!("{}; containers that were running did not start again: {error}", failure.error)
+            }
+        };
         Err(RestartFailure { is_engine_down: false, can_retry: false, error })
     }
 
     /// Starts the engine if it is not running.
     pub(super) fn ensure_running(&self, context: &BackupContext) -> Result<(), RestartFailure> {
-        self.rejoin(RETRY_PAUSE, context).or_else(|_| self.restart(context))
+        self.rejoin(BRIEF_TIMEOUT, context).or_else(|_| self.restart(context))
     }
 
+    /// Repeats the start command until the node is back, a retry cannot help, or the total time limit expires. Each
+    /// attempt runs the command once, and then waits for the node.
     fn start_engine(&self, context: &BackupContext) -> Result<(), RestartFailure> {
         let begin = Instant::now();
+        let total_timeout = self.start_timeout * TOTAL_TIMEOUT_FACTOR;
         let mut is_alarmed = false;
         loop {
             let started = context.stream("start the engine again", &self.start, &mut io::sink());
             // The engine may be running even if the start command failed, so it is still checked briefly.
-            let timeout = if started.is_ok() { self.start_timeout } else { RETRY_PAUSE };
+            let timeout = if started.is_ok() { self.start_timeout } else { BRIEF_TIMEOUT };
             let start_error = started.err().map(|error| error.to_string());
 
-            // The wait is split in two halves, so that an engine that does not answer is reported before the whole
-            // timeout has passed.
-            for _ in 0..2 {
-                let Err(mut failure) = self.rejoin(timeout / 2, context) else {
-                    if is_alarmed {
-                        let seconds = begin.elapsed().as_secs();
-                        context.add_warning(format!("the engine was back only after {seconds} seconds; check its log"));
+            for _ in 0..WAITS_PER_ATTEMPT {
+                let mut failure = match self.rejoin(timeout / WAITS_PER_ATTEMPT, context) {
+                    Ok(()) => {
+                        if is_alarmed {
+                            let seconds = begin.elapsed().as_secs();
+                            let warning = format!("the engine was back only after {seconds} seconds; check its log");
+                            context.add_warning(warning);
+                        }
+                        return Ok(());
                     }
-                    return Ok(());
+                    Err(failure) => failure,
                 };
                 if !failure.can_retry {
                     return Err(failure);
@@ -137,7 +157,7 @@ impl RestartPlan {
                     is_alarmed = true;
                     context.alarm(&self.alarm_message(&failure));
                 }
-                if begin.elapsed() >= self.start_timeout * TOTAL_TIMEOUT_FACTOR {
+                if begin.elapsed() >= total_timeout {
                     return Err(failure);
                 }
                 context.notify(&format!("{}; trying again", failure.error));
@@ -216,7 +236,8 @@ impl RestartPlan {
         if self.has_quorum {
             context.stream("unlock the swarm", &unlock, &mut io::sink())?;
         } else {
-            // The error is ignored, because this command fails even if the key has unlocked the node.
+            // Without a quorum, the command never ends, so veritar stops it after `UNLOCK_TIMEOUT`. The resulting error
+            // is ignored, because the wait below shows whether the key has unlocked the node.
             let _ = context.stream("unlock the node", &unlock.stall_timeout(UNLOCK_TIMEOUT), &mut io::sink());
         }
         wait("wait for the swarm")

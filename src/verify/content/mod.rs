@@ -162,8 +162,10 @@ impl<'s> ContentCheck<'s> {
         }
     }
 
-    /// Called before a hole that is too large to read. Returns whether this check needs its zeros. A member that is not
-    /// classified yet is classified now, with zeros for the rest of its head.
+    /// Returns whether this check needs the zeros of the next hole in a sparse member. The verifier asks this before a
+    /// very large hole, which it only skips if no check needs the zeros.
+    ///
+    /// A member that is not classified yet is classified now, with zeros for the rest of its head.
     pub(crate) fn needs_hole(&mut self) -> bool {
         if let CheckState::AwaitingHead(needed) = self.state {
             self.head.resize(needed, 0);
@@ -172,10 +174,10 @@ impl<'s> ContentCheck<'s> {
         matches!(self.state, CheckState::Probing(..) | CheckState::Opening(_))
     }
 
-    /// Ends the member. Returns `None` if none was begun, or if it is truncated.
+    /// Ends the member. Returns `None` if no member was begun, or if `is_complete` is false.
     pub(crate) fn end(&mut self, is_complete: bool) -> Option<MemberResult> {
-        // The head may still be incomplete here. A single file such as a database takes its size from its own header,
-        // and has fewer bytes than that if it was truncated.
+        // Even a member that was read to its end can be shorter than the head that was expected. This happens if the
+        // input is a single file such as a database, and its own header declares more bytes than the file has.
         if is_complete && matches!(self.state, CheckState::AwaitingHead(_)) {
             self.decide_by_collected_head();
         }

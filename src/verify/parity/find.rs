@@ -27,6 +27,9 @@ const MAX_CANDIDATES: usize = 16;
 /// The maximum number of recovery sets that are tried. Each takes a pass over the archive.
 const MAX_SETS: usize = 4;
 
+/// The maximum number of PAR2 file names that are taken from a receipt. Checking each name can take a request.
+const MAX_NAMES_FROM_RECEIPT: usize = 4;
+
 /// A block size up to this one is always accepted. A larger one must not exceed the largest file involved.
 const PLAUSIBLE_BLOCK_BYTES: u64 = 16 << 20;
 
@@ -96,9 +99,10 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
 /// Returns the groups that are `level` directories above the archive and may cover it.
 fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, directories: &FolderChecksums) -> Vec<Group> {
     let Some(name) = archive.file_name() else { return Vec::new() };
-    // Directories are addressed through a file in them. `sibling` is such a path, whether or not the file exists.
-    let Some(sibling) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
-    let files = match directories.par2_files(&sibling) {
+    // An `ArchivePath` always names a file. The directory to search is therefore represented by the path that the
+    // archive would have in it. No file needs to exist at that path.
+    let Some(path_in_directory) = file_in_set(archive, level, name.as_bytes()) else { return Vec::new() };
+    let files = match directories.par2_files(&path_in_directory) {
         Ok(files) if !files.groups.is_empty() => files,
         // The directory of the archive cannot be listed, but its receipt may name the PAR2 files.
         Err(_) if level == 0 => Arc::new(Par2Files::new(names_from_receipt(archive, name))),
@@ -107,7 +111,7 @@ fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, director
 
     // The candidates are the group that is named after the archive, and those that cover a similar file.
     let own_base = (level == 0 && files.groups.contains_key(name)).then_some(name);
-    let index = files.index.get_or_init(|| index_of(&files, &sibling));
+    let index = files.index.get_or_init(|| index_of(&files, &path_in_directory));
     let mut bases: BTreeSet<&str> = own_base.into_iter().collect();
     for property in identity.properties() {
         if let Some(candidates) = index.get(&property) {
@@ -116,28 +120,33 @@ fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, director
     }
 
     let group = |base: &str| Group {
-        volumes: volumes(&files, base, &sibling),
+        volumes: volumes(&files, base, &path_in_directory),
         level,
         has_archive_name: Some(base) == own_base,
     };
     bases.into_iter().map(group).collect()
 }
 
-/// Returns the PAR2 files with this base name in the directory of `sibling`.
-fn volumes(files: &Par2Files, base: &str, sibling: &ArchivePath) -> Vec<ArchivePath> {
-    let names = files.groups.get(base).into_iter().flatten().filter(|name| Some(name.as_str()) != sibling.file_name());
-    names.filter_map(|name| sibling.with_file_name(name)).collect()
+/// Returns the PAR2 files with this base name in the directory of `path_in_directory`.
+fn volumes(files: &Par2Files, base: &str, path_in_directory: &ArchivePath) -> Vec<ArchivePath> {
+    let names = files
+        .groups
+        .get(base)
+        .into_iter()
+        .flatten()
+        .filter(|name| Some(name.as_str()) != path_in_directory.file_name());
+    names.filter_map(|name| path_in_directory.with_file_name(name)).collect()
 }
 
-/// Reads which files the groups in the directory of `sibling` cover. Returns a map from each property of a covered
-/// file to the base names of the groups that cover such a file.
-fn index_of(files: &Par2Files, sibling: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
-    // A group with the name of an archive that has a receipt was written by veritar, and covers only that archive. Such
-    // groups are skipped, because there may be thousands of them.
+/// Reads which files the groups in the directory of `path_in_directory` cover. Returns a map from each property of a
+/// covered file to the base names of the groups that cover such a file.
+fn index_of(files: &Par2Files, path_in_directory: &ArchivePath) -> HashMap<CoveredProperty, Vec<String>> {
+    // veritar names its own groups after their archive, and writes a receipt next to the archive. Such a group covers
+    // no other file. These groups are skipped, because there may be thousands of them.
     let is_for_one_archive = |base: &&String| files.has(base) && files.has(&format!("{base}{RECEIPT_SUFFIX}"));
     let mut index: HashMap<CoveredProperty, Vec<String>> = HashMap::new();
     for base in files.groups.keys().filter(|base| !is_for_one_archive(base)) {
-        for file in descriptions(&volumes(files, base, sibling)).into_iter().flatten() {
+        for file in descriptions(&volumes(files, base, path_in_directory)).into_iter().flatten() {
             let file_name = base_name(&file.name).to_vec();
             let is_missing = !files.has(&String::from_utf8_lossy(&file_name));
             let properties = [
@@ -163,7 +172,7 @@ fn names_from_receipt(archive: &ArchivePath, name: &str) -> Vec<String> {
     let mut names: Vec<String> = recorded.into_iter().flat_map(|redundancy| redundancy.files).collect();
     let is_there = |file: &String| archive.with_file_name(file).is_some_and(|path| path.exists());
     names.retain(|file| par2_base(file) == Some(name));
-    names.truncate(MAX_SETS);
+    names.truncate(MAX_NAMES_FROM_RECEIPT);
     names.retain(is_there);
     names
 }
@@ -241,9 +250,14 @@ fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option
     // The archive and its PAR2 files may have been renamed together.
     let is_only_file = group.has_archive_name && files.len() == 1;
     let (archive_index, reason) = if is_only_file { (0, Match::Path) } else { identity.find(&files, group.level)? };
+
+    let depth_in_set = directory_count(&files[archive_index].name);
     let base_level = match reason {
-        Match::Path | Match::FileName => directory_count(&files[archive_index].name),
-        _ => group.level.max(directory_count(&files[archive_index].name)),
+        // The name in the set describes where the archive is, so its depth is the distance to the base directory.
+        Match::Path | Match::FileName => depth_in_set,
+        // The archive was renamed, and may have been moved deeper than its old name says. The base directory is never
+        // below the PAR2 files, so it is at least as far up as they are.
+        _ => group.level.max(depth_in_set),
     };
     Some(FoundSet { set, archive_index, reason, base_level, volumes: group.volumes.clone() })
 }

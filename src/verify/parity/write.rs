@@ -65,6 +65,56 @@ struct OpenPacket {
     hashed_header: Vec<u8>,
 }
 
+/// One stripe of one block.
+struct Piece {
+    offset_in_block: u64,
+    length: usize,
+}
+
+/// Returns the pieces of all blocks, in the order in which they occur in the archive.
+fn pieces(blocks: usize, block_bytes: u64, stripe_bytes: usize) -> impl Iterator<Item = Piece> {
+    (0..blocks).flat_map(move |_| {
+        (0..block_bytes).step_by(stripe_bytes).map(move |offset_in_block| {
+            let length = to_usize(block_bytes - offset_in_block).min(stripe_bytes);
+            Piece { offset_in_block, length }
+        })
+    })
+}
+
+/// Computes the checksums of the blocks from their pieces. A block can span several batches.
+struct BlockHasher {
+    block_bytes: u64,
+    md5: Md5,
+    crc: Crc,
+    /// The checksums of the blocks that are complete.
+    checksums: Vec<SliceChecksum>,
+}
+
+impl BlockHasher {
+    fn new(block_bytes: u64) -> Self {
+        Self { block_bytes, md5: Md5::new(), crc: Crc::new(), checksums: Vec::new() }
+    }
+
+    /// Hashes `data`, which holds the pieces of `batch`, and passes the first piece of each block to `encoder`.
+    fn add_batch(&mut self, batch: &[Piece], mut data: &[u8], encoder: &mut StripeEncoder) {
+        for piece in batch {
+            let piece_data = data.split_off(..piece.length).unwrap_or_default();
+            self.md5.update(piece_data);
+            self.crc.update(piece_data);
+            if piece.offset_in_block == 0 {
+                encoder.add(piece_data);
+            }
+
+            let ends_block = piece.offset_in_block + to_u64(piece.length) == self.block_bytes;
+            if ends_block {
+                let md5 = std::mem::take(&mut self.md5);
+                let crc = std::mem::take(&mut self.crc);
+                self.checksums.push(SliceChecksum { md5: md5.finalize().into(), crc32: crc.sum() });
+            }
+        }
+    }
+}
+
 impl Writer<'_> {
     /// Writes the volume, and returns the content of the index.
     pub(super) fn write(mut self, volume: &mut (impl Write + Seek)) -> io::Result<Vec<u8>> {
@@ -123,53 +173,34 @@ impl Writer<'_> {
     fn first_pass(&mut self, encoder: &mut StripeEncoder) -> io::Result<(Hash, Vec<u8>)> {
         let ParityLayout { bytes, block_bytes, blocks, .. } = *self.layout;
         let mut file_md5 = Md5::new();
-        let mut block_md5 = Md5::new();
-        let mut block_crc = Crc::new();
-        let mut checksums = Vec::new();
+        let mut block_hasher = BlockHasher::new(block_bytes);
+        let mut remaining_pieces = pieces(blocks, block_bytes, self.stripe_bytes);
 
-        let stripe_bytes = self.stripe_bytes;
-        // A piece is one stripe of one block. It is described by its offset in the block and its length.
-        let mut pieces = (0..blocks).flat_map(|_| {
-            let offsets = (0..block_bytes).step_by(stripe_bytes);
-            offsets.map(move |offset| (offset, to_usize(block_bytes - offset).min(stripe_bytes)))
-        });
-
-        let mut buffer = Vec::new();
+        let mut padded = Vec::new();
         let mut position = 0;
-        while checksums.len() < blocks {
-            let batch: Vec<(u64, usize)> = pieces.by_ref().take(BATCH_BYTES / stripe_bytes).collect();
-            buffer.resize(batch.iter().map(|(_, length)| length).sum(), 0);
-            self.archive.read_padded(position, bytes, &mut buffer)?;
-            let content = &buffer[..to_usize(bytes.saturating_sub(position)).min(buffer.len())];
+        while block_hasher.checksums.len() < blocks {
+            let batch: Vec<Piece> = remaining_pieces.by_ref().take(BATCH_BYTES / self.stripe_bytes).collect();
+            padded.resize(batch.iter().map(|piece| piece.length).sum(), 0);
+            self.archive.read_padded(position, bytes, &mut padded)?;
 
-            let add_blocks = || {
-                let mut rest = &buffer[..];
-                for (offset, length) in batch {
-                    let piece = rest.split_off(..length).unwrap_or_default();
-                    block_md5.update(piece);
-                    block_crc.update(piece);
-                    if offset == 0 {
-                        encoder.add(piece);
-                    }
-                    if offset + to_u64(length) == block_bytes {
-                        let md5 = std::mem::take(&mut block_md5);
-                        let crc = std::mem::take(&mut block_crc);
-                        checksums.push(SliceChecksum { md5: md5.finalize().into(), crc32: crc.sum() });
-                    }
-                }
-            };
+            // The last block is padded with zeros. They count for its checksums, but are not part of the file.
+            let unpadded_length = to_usize(bytes.saturating_sub(position)).min(padded.len());
+            let unpadded = &padded[..unpadded_length];
 
-            // The blocks, the MD5 of the file and the caller's `watch` are processed in parallel.
-            let watch = &mut *self.watch;
-            let hash_and_watch = || {
-                let ((), watched) = rayon::join(|| file_md5.update(content), || watch(content));
-                watched
-            };
-            let ((), watched) = rayon::join(add_blocks, hash_and_watch);
+            let ((), watched) = rayon::join(
+                || block_hasher.add_batch(&batch, &padded, encoder),
+                || self.hash_and_watch(&mut file_md5, unpadded),
+            );
             watched?;
-            position += to_u64(buffer.len());
+            position += to_u64(padded.len());
         }
-        self.index(&file_md5.finalize().into(), &checksums)
+        self.index(&file_md5.finalize().into(), &block_hasher.checksums)
+    }
+
+    /// Passes `content` to the MD5 of the file and to the caller's `watch`, in parallel.
+    fn hash_and_watch(&mut self, file_md5: &mut Md5, content: &[u8]) -> io::Result<()> {
+        let ((), watched) = rayon::join(|| file_md5.update(content), || (self.watch)(content));
+        watched
     }
 
     /// Builds the packets of the index. Returns the identifier of the set, and the serialised packets.

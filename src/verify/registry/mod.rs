@@ -1,7 +1,7 @@
 //! Lists the blobs of a container registry, either from a backup of its images or from a backup of its metadata.
 //!
-//! A blob that is stored under an ID can only be verified with both backups, because its digest is in the metadata. An
-//! audit compares the two lists.
+//! A registry stores a blob either under its digest or under an ID. In the second case, only the metadata records the
+//! digest, so both backups are needed to verify the blob. An audit compares the two lists.
 
 mod members;
 mod tables;

@@ -8,8 +8,8 @@ use super::path_filter::{InvalidPattern, PathFilter};
 /// `BYTE_CHARACTERS + byte`, which is in a private use area of Unicode.
 const BYTE_CHARACTERS: u32 = 0x10_FF00;
 
-/// A pattern that is tried in three interpretations, because backslashes and brackets are ambiguous: as typed, with its
-/// escape sequences decoded, and as a literal name.
+/// A pattern that is tried in three interpretations, because backslashes and brackets are ambiguous: with its escape
+/// sequences decoded, as a literal name, and as typed.
 #[derive(Debug)]
 pub struct NamePattern {
     filters: Vec<PathFilter>,
@@ -25,18 +25,22 @@ impl NamePattern {
     pub fn new(typed: &[u8], ignore_case: bool) -> Result<Self, InvalidPattern> {
         let filter = |pattern: &[u8]| PathFilter::exactly(&as_text(pattern), ignore_case);
         let mut alternatives = vec![with_escapes_decoded(typed)];
-        // Only brackets need a literal interpretation. As wildcards, `*` and `?` already match themselves.
-        let has_brackets = typed.iter().any(|byte| b"[{".contains(byte));
-        if has_brackets && let Some(name) = unescaped(typed) {
+        // A literal interpretation is only needed for a name with `[` or `{`, which does not match itself as a glob.
+        // The wildcards `*` and `?` do match themselves.
+        let has_bracket_or_brace = typed.iter().any(|byte| b"[{".contains(byte));
+        if has_bracket_or_brace && let Some(name) = unescaped(typed) {
             alternatives.push(literal(&name));
         }
         let has_invalid_utf8 = alternatives.iter().any(|alternative| str::from_utf8(alternative).is_err());
 
-        let alternatives = alternatives
-            .iter()
-            .filter(|alternative| *alternative != typed)
-            .filter_map(|alternative| filter(alternative).ok());
-        let mut filters: Vec<PathFilter> = alternatives.collect();
+        let mut filters = Vec::new();
+        for alternative in &alternatives {
+            if alternative != typed
+                && let Ok(compiled) = filter(alternative)
+            {
+                filters.push(compiled);
+            }
+        }
         match filter(typed) {
             Ok(filter) => filters.push(filter),
             // A name with escape sequences was probably copied from a listing, and need not be a valid glob.
