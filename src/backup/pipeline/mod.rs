@@ -72,9 +72,10 @@ impl BackupResult {
         self.published.is_some() && self.errors.is_empty()
     }
 
-    /// Returns whether the run failed because the disk is full or the quota is exceeded.
+    /// Returns whether any error says that the disk is full or the quota is exceeded. That error need not be the first,
+    /// because the product's own errors, such as a failed cleanup, are listed before it.
     fn is_out_of_space(&self) -> bool {
-        self.errors.first().is_some_and(BackupError::is_target_full)
+        self.errors.iter().any(BackupError::is_target_full)
     }
 
     /// Replaces the result of an earlier round of deletions with that of a later one, but keeps the deleted archives of
@@ -554,5 +555,29 @@ fn publish(
             result.published = Some(published);
         }
         Err(error) => result.errors.push(error.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_disk_is_noticed_after_a_failed_cleanup() {
+        let mut result = BackupResult {
+            receipt: Receipt::new("command", jiff::Timestamp::UNIX_EPOCH),
+            outcome: None,
+            published: None,
+            failed_file: None,
+            expired: Expired::default(),
+            expired_failed: Expired::default(),
+            errors: vec![BackupError::Refused("the cleanup failed".to_owned())],
+            is_complete: false,
+            earlier_warnings: EarlierWarnings::default(),
+        };
+        assert!(!result.is_out_of_space());
+
+        result.errors.push(PublishError::NoSpace { folder: "backups".into(), free: 0, required: 1 }.into());
+        assert!(result.is_out_of_space());
     }
 }
