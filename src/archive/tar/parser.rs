@@ -5,20 +5,21 @@
 
 use std::ops::ControlFlow;
 
-use veritar_core::{Entry, EntryKind, Limits, to_u64, to_usize};
+use veritar_core::{EntryKind, Limits, to_u64, to_usize};
 
 use super::anomaly::{Anomaly, AnomalyKind};
 use super::differential::{AlternateChain, Differential, next_header};
-use super::extension::{ExtensionKind, Extensions, is_volume_label};
+use super::extension::{ExtensionKind, Extensions};
 use super::frame::{ByteCounts, EndMarker, Frame, Step};
 use super::header::{BLOCK_BYTES, Checksum, RawHeader};
-use super::member::{Member, PayloadLayout, build_entry, join_prefix, payload_layout};
+use super::member::PayloadLayout;
 use super::misplaced::MisplacedField;
 use super::number::NumberError;
 use super::sparse::{Extent, SparseMap, TextMapParser};
 use super::write::padding_bytes;
 
 mod end;
+mod member_header;
 mod salvage;
 mod sparse_map;
 
@@ -105,11 +106,11 @@ pub struct Parser {
     sparse_map: SparseMap,
     text_map: TextMapParser,
     real_size: Option<u64>,
-    /// The offset of the next header according to the octal size field of the current member. It is wrong if the member
-    /// is too large for that field.
+    /// The offset of the next header according to the octal size field of the current member. Some programs write a
+    /// wrong size if a member is too large for that field. After damage, this offset helps to recognise that cause.
     next_by_octal_size: Option<u64>,
-    /// Whether the most recent member is known to end where its header says. That is the case if it has no payload, or
-    /// if its padding is zero. The flag is read at the next header, where that member is the previous one.
+    /// Whether the member before the next header is known to end where its own header says. That is the case if it has
+    /// no payload, or if its padding is zero.
     is_previous_intact: bool,
     /// The headers that other readers find, while they disagree with this parser.
     alternate: Option<AlternateChain>,
@@ -265,7 +266,7 @@ impl Parser {
             return self.incomplete(input, at_end, "a member header", BLOCK_BYTES);
         };
 
-        self.rejoin_alternate();
+        self.end_alternate_unless_ahead();
         if self.is_end_marker(header, input) {
             self.end_extensions();
             self.state = if self.has_open_end { State::SkippingFiller } else { State::AwaitingSecondZeroBlock };
@@ -305,7 +306,7 @@ impl Parser {
 
     /// Ends an archive whose input stops exactly where a header should be.
     fn end_without_marker(&mut self) -> Step<'static> {
-        self.rejoin_alternate();
+        self.end_alternate_unless_ahead();
         self.alternate = None;
         self.end_extensions();
         if self.is_volume() {
@@ -399,88 +400,6 @@ impl Parser {
         }
     }
 
-    fn read_member<'p>(&'p mut self, input: &'p [u8], at_end: bool, header: RawHeader<'p>) -> Step<'p> {
-        let offset = self.offset;
-        let first_header = self.pending.take().map_or(offset, |pending| pending.offset);
-        if let Some(list) = self.extensions.local.dumpdir.take() {
-            self.report(first_header, AnomalyKind::Incremental(list));
-        }
-
-        let mut anomalies: Vec<AnomalyKind> = Vec::new();
-        let name = header.name();
-        let is_joined = join_prefix(header, name, &mut self.joined_path, &mut |kind| anomalies.push(kind));
-        let layout = {
-            let path = if is_joined { &self.joined_path } else { name };
-            let path = self.extensions.local.path.value().unwrap_or(path);
-            payload_layout(header, path, &self.extensions.local, &mut |kind| anomalies.push(kind))
-        };
-        let layout = match layout {
-            Ok(layout) => layout,
-            Err(kind) => {
-                anomalies.push(kind);
-                self.anomalies.extend(anomalies.into_iter().map(|kind| Anomaly { offset, kind }));
-                return self.lose_sync(input, at_end);
-            }
-        };
-
-        self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
-        self.byte_counts.members = self.byte_counts.members.saturating_add(1);
-        self.begin_payload(header, &layout);
-        let salvaged = self.has_salvaged;
-        if self.has_whole_input {
-            self.remember_first_name(header);
-            self.end_at_early_header(input);
-        }
-
-        // The path borrows from the parser, so it has to be looked up again after the calls above.
-        let path = if is_joined { &self.joined_path } else { name };
-        let path = self.extensions.local.path.value().unwrap_or(path);
-
-        // A Solaris access control list (typeflag `A`) must be followed by a member with the same path.
-        if let Some((offset, owner)) = self.access_list.take()
-            && owner != path
-        {
-            self.anomalies.push(Anomaly { offset, kind: AnomalyKind::MisplacedField(MisplacedField::LoneAccessList) });
-        }
-        // Access times are reported only once. The header of a sparse file (`S`) is not examined.
-        if !self.has_access_times && header.typeflag() != b'S' && header.has_access_time() {
-            self.has_access_times = true;
-            anomalies.push(AnomalyKind::AccessTimes);
-        }
-
-        // `M` continues a file from an earlier volume, and `V` is a volume label.
-        match header.typeflag() {
-            b'A' => self.access_list = Some((offset, path.to_vec())),
-            b'M' => self.has_volume_header = true,
-            b'V' if self.byte_counts.members > 1 => {
-                anomalies.push(AnomalyKind::MisplacedField(MisplacedField::LateVolumeLabel));
-            }
-            b'V' => self.has_volume_header = is_volume_label(name),
-            _ => {}
-        }
-
-        // If other readers already follow different headers, they miss this member. Otherwise, they may diverge here.
-        if let Some(chain) = &mut self.alternate {
-            chain.add_missing(path);
-        } else if let Some(size) = layout.alternate
-            && let Some(their_next) = next_header(self.offset, size.bytes)
-            && next_header(self.offset, layout.stored_size) != Some(their_next)
-        {
-            self.alternate = Some(AlternateChain::new(offset, their_next, size));
-        }
-
-        let report = &mut |kind| anomalies.push(kind);
-        let entry = Entry {
-            archive: self.byte_counts.further_archives,
-            salvaged,
-            ..build_entry(header, path, &layout, &self.extensions, first_header, &self.limits, report)
-        };
-        if !anomalies.is_empty() {
-            self.anomalies.extend(anomalies.into_iter().map(|kind| Anomaly { offset, kind }));
-        }
-        Step::Frame { consumed: BLOCK_BYTES, frame: Frame::Member(Member { header, entry }) }
-    }
-
     // Payload
 
     fn begin_payload(&mut self, header: RawHeader<'_>, layout: &PayloadLayout) {
@@ -514,15 +433,11 @@ impl Parser {
             }
         }
 
-        // The frame ends where other readers look for a header, so that the parser can examine what they find there.
-        while let Some(chain) = &mut self.alternate {
-            if chain.next_header > self.offset {
-                bytes = bytes.min(chain.next_header.saturating_sub(self.offset));
-                break;
-            }
-            if chain.next_header < self.offset {
-                break;
-            }
+        // Other readers may expect a header at this very offset, so examine what they find. `follow` either moves
+        // their next header forward or ends their chain.
+        if let Some(chain) = &mut self.alternate
+            && chain.next_header == self.offset
+        {
             let block = RawHeader::first(input);
             if block.is_none() && !at_end {
                 return Step::Need(BLOCK_BYTES);
@@ -530,6 +445,14 @@ impl Parser {
             if let ControlFlow::Break(differential) = chain.follow(block) {
                 self.end_alternate(differential);
             }
+        }
+
+        // The frame ends at their next header, so that the next call can examine it. If the parser has already passed
+        // that offset, `end_alternate_unless_ahead` ends the chain after this member.
+        if let Some(chain) = &self.alternate
+            && chain.next_header > self.offset
+        {
+            bytes = bytes.min(chain.next_header.saturating_sub(self.offset));
         }
         Step::Frame { consumed: 0, frame: Frame::Payload(bytes) }
     }
@@ -558,9 +481,11 @@ impl Parser {
 
     // Other readers
 
-    /// Stops following the other readers, unless their next header is still ahead. This is called wherever this parser
-    /// expects a header. If the other readers expect a header at the same offset, everyone agrees again.
-    fn rejoin_alternate(&mut self) {
+    /// Ends `alternate`, the chain of headers that the other readers follow, unless its next header is still ahead.
+    ///
+    /// This is called wherever this parser expects a header. If the chain expects one at the same offset, all readers
+    /// agree again. If the parser has already passed the chain's offset, the other readers found no header there.
+    fn end_alternate_unless_ahead(&mut self) {
         let offset = self.offset;
         let differential = match &mut self.alternate {
             Some(chain) if chain.next_header == offset => chain.rejoin(),

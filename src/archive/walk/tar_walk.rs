@@ -273,9 +273,12 @@ impl Walk {
         if hole_bytes > limits.hole_bytes {
             self.is_hole_dropped = true;
             let (limit, wanted) = (limits.hole_bytes, hole_bytes);
-            let kind = match sink.skip_hole() {
-                true => AnomalyKind::SkippedHole { limit, wanted },
-                false => AnomalyKind::Limit { name: "hole-bytes", limit, wanted },
+            // The sink decides whether it can do without the hole. If it cannot, the limit is reported as reached.
+            let is_skip_accepted = sink.skip_hole();
+            let kind = if is_skip_accepted {
+                AnomalyKind::SkippedHole { limit, wanted }
+            } else {
+                AnomalyKind::Limit { name: "hole-bytes", limit, wanted }
             };
             return self.report(Anomaly { offset, kind }, sink);
         }
@@ -336,6 +339,8 @@ impl Walk {
         }
     }
 
+    /// Passes an anomaly to the sink as a finding, after up to two findings that explain its cause. A harmless anomaly
+    /// is replaced by a note.
     fn report(&self, anomaly: Anomaly, sink: &mut dyn Sink) {
         let location = Location::at(self.depth, anomaly.offset);
         let location = if concerns_member(&anomaly.kind) { location.of_entry(&self.path) } else { location };
@@ -343,12 +348,7 @@ impl Walk {
             return sink.finding(&note);
         }
 
-        let mut message = anomaly.kind.to_string();
-        if matches!(anomaly.kind, AnomalyKind::InvalidHeader { .. }) && !self.path.is_empty() {
-            message = format!("{message}; the previous member is {}", escaped(&self.path));
-        }
-        message += &self.damage.details(&anomaly.kind, self.depth);
-
+        // The causes are reported first, because they explain the anomaly.
         if matches!(anomaly.kind, AnomalyKind::TrailingData { .. }) && !self.has_members {
             let message = format!(
                 "the data starts with {} zeros, which read as an empty archive; they have probably replaced its start",
@@ -357,10 +357,15 @@ impl Walk {
             sink.finding(&Finding::new(&code::MANGLED_ZEROS, Location::at(self.depth, 0), message));
         }
 
-        // The cause is reported first, because it explains the anomaly.
         if let Some(cause) = self.damage.cause(&anomaly.kind, &location) {
             sink.finding(&cause);
         }
+
+        let mut message = anomaly.kind.to_string();
+        if matches!(anomaly.kind, AnomalyKind::InvalidHeader { .. }) && !self.path.is_empty() {
+            message = format!("{message}; the previous member is {}", escaped(&self.path));
+        }
+        message += &self.damage.details(&anomaly.kind, self.depth);
         sink.finding(&Finding::new(anomaly.kind.code(), location, message).with_severity(anomaly.kind.severity()));
     }
 }

@@ -38,9 +38,7 @@ fn script(veritar: Command, shell: Shell) -> String {
     let script = String::from_utf8_lossy(&script).into_owned();
     match shell {
         Shell::Bash => script + BASH_FILES,
-        Shell::Zsh => script
-            .replace(":ID|FILE:_default'", &format!(":ID|FILE:{{compadd -- {}; _files}}'", names(rules())))
-            .replace(":FORMAT=PATH:_default'", ":FORMAT=PATH:{compset -P \"*=\" && _files}'"),
+        Shell::Zsh => with_zsh_values(&script),
         Shell::Fish => {
             let mut lines = String::new();
             fish_values(&command, &mut Vec::new(), &mut lines);
@@ -48,6 +46,15 @@ fn script(veritar: Command, shell: Shell) -> String {
         }
         _ => script,
     }
+}
+
+/// Replaces zsh's default completion for two kinds of options, which the script identifies by their value names.
+fn with_zsh_values(script: &str) -> String {
+    // `--rules ID|FILE` offers the built-in rule sets as well as files.
+    let rule_sets_or_files = format!(":ID|FILE:{{compadd -- {}; _files}}'", names(rules()));
+    // `--report FORMAT=PATH` offers files after the `=`.
+    let files_after_format = ":FORMAT=PATH:{compset -P \"*=\" && _files}'";
+    script.replace(":ID|FILE:_default'", &rule_sets_or_files).replace(":FORMAT=PATH:_default'", files_after_format)
 }
 
 /// A wrapper for the generated bash function. Without it, bash offers options where files are expected, and no values

@@ -22,8 +22,8 @@ use veritar_verify::Exclusions;
 /// Archives up to this size are verified on one thread each.
 const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
 
-/// The number of workers per thread for archives in object stores, which spend most of their time waiting for the
-/// network.
+/// For archives in object stores, the configured number of threads is multiplied by this factor, because the workers
+/// spend most of their time waiting for the network.
 const REMOTE_WORKERS_PER_THREAD: usize = 4;
 
 /// The number of finished results per thread that may wait for an earlier archive. This bounds the memory use.
@@ -59,7 +59,7 @@ impl Batch {
     /// returns `Break` or a signal arrives.
     pub(crate) fn verify(
         mut self,
-        typed: &RunArgs,
+        run_args: &RunArgs,
         signals: Option<&Signals>,
         receive: impl FnMut(&ArchivePath, Verified) -> ControlFlow<()>,
     ) {
@@ -67,7 +67,7 @@ impl Batch {
         let verify = move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| {
             self.verify_one(path, threads, progress)
         };
-        for_each_archive(archives, threads, typed, signals, verify, receive);
+        for_each_archive(archives, threads, run_args, signals, verify, receive);
     }
 
     /// Verifies one archive.
@@ -93,58 +93,78 @@ impl Batch {
 /// thread each, and large ones run alone.
 ///
 /// The results go to `receive` in the order of the archives, until it returns `Break` or a signal arrives.
+/// `run_args` decides whether a progress bar is shown.
 pub(crate) fn for_each_archive<T: Send + 'static>(
     archives: Vec<ArchivePath>,
     threads: usize,
-    typed: &RunArgs,
+    run_args: &RunArgs,
     signals: Option<&Signals>,
     work: impl Fn(&ArchivePath, usize, &Arc<Progress>) -> T + Send + Sync + 'static,
     mut receive: impl FnMut(&ArchivePath, T) -> ControlFlow<()>,
 ) {
-    let name = match &archives[..] {
-        [archive] => archive.name(),
-        archives => format!("{} archives", archives.len()),
-    };
-    let is_remote = archives.iter().any(|archive| matches!(archive, ArchivePath::Object(..)));
-    let workers = if is_remote { threads.saturating_mul(REMOTE_WORKERS_PER_THREAD) } else { threads };
-    let progress = Arc::new(BatchProgress::new(archives.iter().map(ArchivePath::bytes)));
-    let _bar = Bar::start(typed.shows_progress(), &name, &progress);
     let count = archives.len();
+    let workers = worker_count(&archives, threads);
+    let progress = Arc::new(BatchProgress::new(archives.iter().map(ArchivePath::bytes)));
+    let _bar = Bar::start(run_args.shows_progress(), &batch_name(&archives), &progress);
+
     let archives = Arc::new(archives);
-    let worker_archives = Arc::clone(&archives);
+    let scheduler = Scheduler { archives: Arc::clone(&archives), threads, progress, processors: RwLock::new(()) };
+    let work_at = move |index: usize| scheduler.run(index, &work);
+    let mut receive_at = |index: usize, result: T| receive(&archives[index], result);
 
-    // This lock stands for the processors. Small archives share it. A large archive uses all threads, so it takes the
-    // lock exclusively.
-    let processors = RwLock::new(());
-    let work_at = move |index: usize| {
-        let path = worker_archives.get(index)?;
-        let bytes = path.bytes();
-        let archive_progress = progress.start(bytes);
-        let result = if count > 1 && bytes.is_some_and(|bytes| bytes <= SMALL_ARCHIVE_BYTES) {
-            let _shared = processors.read();
-            work(path, 1, &archive_progress)
-        } else {
-            // A pipe does not take the lock, because reading it can block forever. It would then hold up the
-            // archives before it.
-            let is_pipe = !path.can_be_read_again() && !path.is_directory();
-            let _exclusive = if is_pipe { None } else { Some(processors.write()) };
-            work(path, threads, &archive_progress)
-        };
-        progress.end(&archive_progress);
-        Some(result)
-    };
-
-    let mut receive_at = |index: usize, result: Option<T>| match (archives.get(index), result) {
-        (Some(path), Some(result)) => receive(path, result),
-        _ => ControlFlow::Continue(()),
-    };
-    let is_stopped = || signals.is_some_and(|signals| signals.received().is_some());
     // A single archive needs no worker thread, unless this thread must watch for signals.
     if count == 1 && signals.is_none() {
         let _ = receive_at(0, work_at(0));
         return;
     }
+    let is_stopped = || signals.is_some_and(|signals| signals.received().is_some());
     for_each_in_order(count, workers, work_at, receive_at, is_stopped);
+}
+
+/// Returns the name that the progress bar shows.
+fn batch_name(archives: &[ArchivePath]) -> String {
+    match archives {
+        [archive] => archive.name(),
+        archives => format!("{} archives", archives.len()),
+    }
+}
+
+/// Returns how many archives may be read at once, given the configured number of threads.
+fn worker_count(archives: &[ArchivePath], threads: usize) -> usize {
+    let is_remote = archives.iter().any(|archive| matches!(archive, ArchivePath::Object(..)));
+    if is_remote { threads.saturating_mul(REMOTE_WORKERS_PER_THREAD) } else { threads }
+}
+
+/// Decides when each archive of a batch is read, and with how many threads.
+struct Scheduler {
+    archives: Arc<Vec<ArchivePath>>,
+    /// The number of threads that a large archive may use.
+    threads: usize,
+    progress: Arc<BatchProgress>,
+    /// This lock stands for the processors. Small archives share it. A large archive uses all threads, so it takes the
+    /// lock exclusively.
+    processors: RwLock<()>,
+}
+
+impl Scheduler {
+    /// Calls `work` for the archive at `index`, as soon as the processors are available.
+    fn run<T>(&self, index: usize, work: impl Fn(&ArchivePath, usize, &Arc<Progress>) -> T) -> T {
+        let path = &self.archives[index];
+        let bytes = path.bytes();
+        let archive_progress = self.progress.start(bytes);
+        let result = if self.archives.len() > 1 && bytes.is_some_and(|bytes| bytes <= SMALL_ARCHIVE_BYTES) {
+            let _shared = self.processors.read();
+            work(path, 1, &archive_progress)
+        } else {
+            // A pipe does not take the lock, because reading it can block forever. It would then hold up the
+            // archives before it.
+            let is_pipe = !path.can_be_read_again() && !path.is_directory();
+            let _exclusive = if is_pipe { None } else { Some(self.processors.write()) };
+            work(path, self.threads, &archive_progress)
+        };
+        self.progress.end(&archive_progress);
+        result
+    }
 }
 
 /// Calls `work` for each index below `count` on up to `threads` threads, and passes the results to `receive` in order
@@ -222,7 +242,7 @@ mod tests {
         for threads in [1, 2, 7, 300] {
             let mut received = Vec::new();
             let work = |item: usize| {
-                // Later items are done first.
+                // Pseudo-random delays make the items finish out of order.
                 std::thread::sleep(Duration::from_micros((item as u64 * 7919) % 500));
                 item * 2
             };

@@ -159,7 +159,8 @@ pub(super) struct PageParser<S: KeySummary> {
     pub(super) values: Vec<TrackedValue>,
     /// Summary of the page's own keys.
     pub(super) summary: S,
-    /// The data that [`KeySummary::add`] has recorded for the keys of this page and of its inline buckets.
+    /// Details about individual keys of this page and of its inline buckets, in a format that [`KeySummary::add`]
+    /// chooses. Unlike `summary`, which has a fixed size, this buffer can grow with each key.
     pub(super) records: Vec<u8>,
     /// Summaries of tracked inline buckets, by bucket.
     pub(super) inline_summaries: Vec<(u8, S)>,
@@ -254,9 +255,12 @@ impl<S: KeySummary> PageParser<S> {
     pub(super) fn feed(&mut self, offset: u64, bytes: &[u8]) -> bool {
         while self.state != State::Done {
             if let Some((inline_offset, inline)) = &mut self.inline {
+                // If the inline page starts within or after `bytes`, the bytes before it are skipped. If it started
+                // earlier, `bytes` continues it at `offset_in_inline`. At least one of the two values is therefore 0.
+                let offset_in_inline = offset.saturating_sub(*inline_offset);
                 let skipped = to_usize(inline_offset.saturating_sub(offset));
                 let Some(rest) = bytes.get(skipped..) else { return false };
-                if !inline.feed(offset.saturating_sub(*inline_offset), rest) {
+                if !inline.feed(offset_in_inline, rest) {
                     return false;
                 }
                 self.finish_inline();
@@ -359,6 +363,21 @@ impl<S: KeySummary> PageParser<S> {
         if self.index > 0 && key <= self.previous_key.as_slice() {
             return self.fail(PageError::Order(self.index));
         }
+        self.remember_key(key);
+
+        let value_offset = self.next_offset.saturating_sub(self.element.value_bytes);
+        if self.element.is_bucket {
+            self.start_bucket(key, value_offset);
+        } else if self.is_leaf {
+            self.start_value(key, value_offset);
+        } else {
+            self.add_child(key);
+            self.next_element();
+        }
+    }
+
+    /// Keeps what is needed to check the order of the keys, both within this page and between pages.
+    fn remember_key(&mut self, key: &[u8]) {
         self.last_key = key_prefix(key);
         if self.index == 0 {
             self.first_key = self.last_key;
@@ -366,30 +385,38 @@ impl<S: KeySummary> PageParser<S> {
         }
         self.previous_key.clear();
         self.previous_key.extend_from_slice(key);
+    }
 
-        let value_offset = self.next_offset.saturating_sub(self.element.value_bytes);
-        if self.element.is_bucket {
-            // bbolt never inlines a bucket that holds buckets.
-            if self.element.value_bytes < to_u64(HEADER_BYTES) || self.is_inline {
-                return self.fail(PageError::ShortBucket(self.index));
-            }
-            self.bucket_id = self.tracked.bucket_id(key);
-            return self.wait_for(State::BucketHeader, value_offset, to_u64(HEADER_BYTES));
+    /// Waits for the header of the bucket `name`.
+    fn start_bucket(&mut self, name: &[u8], value_offset: u64) {
+        // bbolt never inlines a bucket that holds buckets. That case has no error of its own, so it is also reported
+        // as `ShortBucket`.
+        if self.element.value_bytes < to_u64(HEADER_BYTES) || self.is_inline {
+            return self.fail(PageError::ShortBucket(self.index));
         }
+        self.bucket_id = self.tracked.bucket_id(name);
+        self.wait_for(State::BucketHeader, value_offset, to_u64(HEADER_BYTES));
+    }
 
-        if !self.is_leaf {
-            // A number that does not fit becomes `u32::MAX`, which is later reported as out of range.
-            let page = u32::try_from(self.element.child).unwrap_or(u32::MAX);
-            self.children.push(Child { page, key_hash: key_hash(key) });
-        } else if let Some(key) = self.tracked.key_index(key)
+    /// Waits for as much of the value of `key` as is needed, or skips the value.
+    fn start_value(&mut self, key: &[u8], value_offset: u64) {
+        if let Some(key_index) = self.tracked.key_index(key)
             && self.element.value_bytes <= MAX_VALUE_BYTES
         {
-            return self.wait_for(State::Value(key), value_offset, self.element.value_bytes);
+            self.wait_for(State::Value(key_index), value_offset, self.element.value_bytes);
         } else if S::VALUE_BYTES > 0 {
             let needed_bytes = self.element.value_bytes.min(S::VALUE_BYTES);
-            return self.wait_for(State::ValueStart, value_offset, needed_bytes);
+            self.wait_for(State::ValueStart, value_offset, needed_bytes);
+        } else {
+            self.next_element();
         }
-        self.next_element();
+    }
+
+    /// Records the page that the current branch element refers to.
+    fn add_child(&mut self, key: &[u8]) {
+        // A number that does not fit becomes `u32::MAX`, which is later reported as out of range.
+        let page = u32::try_from(self.element.child).unwrap_or(u32::MAX);
+        self.children.push(Child { page, key_hash: key_hash(key) });
     }
 
     /// A bucket header names the root page; 0 means that the bucket's only page follows inline.

@@ -7,7 +7,7 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Limits, base_name, escaped_short, hex, normalized, parent_path, split_path, to_usize};
 
 use super::disk::{Disk, RestoredFile};
-use super::relocation::{below, relocated};
+use super::relocation::{below as path_relative_to, relocated};
 use super::{ArchiveFiles, ChecksumList, DigestNeed, File, FileContent, FileTable, resolve};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 use crate::postgres::{self, DataDirectories, WalSegment, check_wal};
@@ -17,9 +17,9 @@ use crate::result::ProbeResult;
 /// A comparison keeps at most this many faults of each code and severity. More would tell the user nothing new.
 const MAX_FAULTS: usize = 1_000;
 
-/// A *complete* list must name every file in its directory, so all those files are examined. To bound that work, each
-/// file may be examined for this many lists on average.
-const MAX_LISTS_OF_A_FILE: usize = 64;
+/// A *complete* list must name every file in its directory, so the comparison looks up all those files. To bound that
+/// work, all lists share one budget of lookups: the number of files in the archive times this factor.
+const LOOKUPS_PER_FILE: usize = 64;
 
 /// Collects lists in any order, and compares all files of the archive with them.
 pub struct ChecksumComparison {
@@ -75,12 +75,13 @@ impl ChecksumComparison {
             faults.add(&code::CHECKSUM_MISSING, None, message);
         }
 
-        let mut max_lookups = disk.len().saturating_add(1).saturating_mul(MAX_LISTS_OF_A_FILE);
+        let mut max_lookups = disk.len().saturating_add(1).saturating_mul(LOOKUPS_PER_FILE);
         for source in &self.sources {
             for evidence in &source.result.evidence {
                 let Evidence::Checksums(list) = evidence else { continue };
 
-                // A manifest is outdated if a server has run in its directory since the backup was made.
+                // If the directory belongs to a stopped server, that server has run there since the backup was made.
+                // It has changed the files, so the manifest is outdated.
                 let is_manifest = list.digests == DigestNeed::Recommended;
                 if is_manifest
                     && list.complete_directory.as_ref().is_some_and(|directory| directories.is_stopped(directory))
@@ -152,8 +153,8 @@ impl<'a> ListComparison<'a, '_> {
     }
 
     fn compare(mut self) {
-        // People write checksum files from any working directory, so the paths may need a correction. These files are
-        // the lists that require digests. PostgreSQL's lists always have the right paths.
+        // Only a list that a person made, such as `SHA256SUMS`, has `DigestNeed::Required`. It may have been made in
+        // any working directory, so its paths may need a correction. PostgreSQL's lists always have the right paths.
         let may_be_relocated = self.list.digests == DigestNeed::Required;
         let relocated =
             if may_be_relocated { relocated(&normalized(&self.source.path), self.list, self.disk) } else { None };
@@ -168,7 +169,7 @@ impl<'a> ListComparison<'a, '_> {
         // Only the table of contents of a PostgreSQL dump is an ordered list.
         if self.list.is_ordered {
             self.check_order();
-            self.find_dumps_without_contents();
+            self.find_dumps_without_table_of_contents();
             self.check_has_rows(files);
         }
         if !self.list.wal_ranges.is_empty() {
@@ -349,10 +350,9 @@ impl<'a> ListComparison<'a, '_> {
 
     /// Reports sibling directories that have the data files of a dump, but no table of contents. Names such as
     /// `1234.dat` prove little by themselves, so this is only checked next to a dump that has its table of contents.
-    fn find_dumps_without_contents(&mut self) {
+    fn find_dumps_without_table_of_contents(&mut self) {
         let list_path = normalized(&self.source.path);
         let (list_directory, name) = split_path(&list_path);
-        let is_data = |name: &[u8]| postgres::has_rows(name, 0).is_some();
         let parent = parent_path(list_directory);
         let mut directories: Vec<&[u8]> = Vec::new();
         for found in self.disk.below(parent) {
@@ -360,16 +360,17 @@ impl<'a> ListComparison<'a, '_> {
             let is_sibling = directory != list_directory && !directory.is_empty() && parent_path(directory) == parent;
             if is_sibling
                 && directories.last() != Some(&directory)
-                && below(found.file.path, directory).is_some_and(is_data)
+                && path_relative_to(found.file.path, directory).is_some_and(is_table_data_name)
             {
                 directories.push(directory);
             }
         }
 
         for directory in directories {
-            let contents = [directory, b"/", name].concat();
-            if self.disk.at(&contents).is_none() {
-                let message = format!("{} is missing, so pg_restore cannot read this dump", escaped_short(&contents));
+            let table_of_contents = [directory, b"/", name].concat();
+            if self.disk.at(&table_of_contents).is_none() {
+                let message =
+                    format!("{} is missing, so pg_restore cannot read this dump", escaped_short(&table_of_contents));
                 self.faults.add(&code::CHECKSUM_MISSING, None, message);
             }
         }
@@ -392,10 +393,11 @@ impl<'a> ListComparison<'a, '_> {
             if !matches!(found.file.content, FileContent::Digests(_)) {
                 continue;
             }
-            let Some(relative_path) = below(path, directory) else { continue };
+            let Some(relative_path) = path_relative_to(path, directory) else { continue };
 
-            let is_exempt =
-                |name: &&str| relative_path == name.as_bytes() || below(relative_path, name.as_bytes()).is_some();
+            let is_exempt = |name: &&str| {
+                relative_path == name.as_bytes() || path_relative_to(relative_path, name.as_bytes()).is_some()
+            };
             let name = base_name(path);
             // A list names neither itself nor its signature, and macOS adds `._` files while it packs an archive.
             if name.starts_with(b"._")
@@ -409,6 +411,12 @@ impl<'a> ListComparison<'a, '_> {
             self.faults.add(&code::CHECKSUM_UNLISTED, Some(found.member()), message);
         }
     }
+}
+
+/// Whether `name` is the name of a table's data file in a PostgreSQL dump, such as `1234.dat`.
+fn is_table_data_name(name: &[u8]) -> bool {
+    // `has_rows` returns `None` for every other name, whatever the size is.
+    postgres::has_rows(name, 0).is_some()
 }
 
 /// The faults of a comparison. The limit applies to each code and severity, so that warnings cannot displace an error.

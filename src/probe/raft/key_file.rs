@@ -35,7 +35,8 @@ pub struct SwarmKeyFile {
     pub(super) current: Option<MaybeEncrypted>,
     /// The next key, during a rotation.
     pub(super) pending: Option<MaybeEncrypted>,
-    /// The whole file, if its private key is encrypted.
+    /// A copy of the whole file, which is checked later with the unlock key. The probe sets it if [`Self::is_locked`]
+    /// is true. [`Self::parse`] never sets it.
     pub(super) locked_file: Option<Secret>,
 }
 

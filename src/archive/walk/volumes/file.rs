@@ -51,8 +51,10 @@ impl OpenVolume {
         Ok(Self { name, content, header, starts_tar, layer })
     }
 
-    /// Whether the file is compressed, and its content begins with a tar header. If this is true for the second file,
-    /// the files cannot be parts from `split`, because only the first part has the start of the compressed stream.
+    /// Whether the file is compressed, and its content begins with a tar header.
+    ///
+    /// This tells separately compressed volumes from one compressed stream that was cut into parts, for example by the
+    /// Unix command `split`. Of such parts, only the first can be decompressed by itself.
     pub(super) fn is_compressed_tar(&mut self, limits: &Limits) -> io::Result<bool> {
         let Some(format) = self.layer.filter(|format| format.is_compression()) else { return Ok(false) };
         let head = self.content.peek(SAMPLE_BYTES).map_err(with_volume_name(&self.name))?;

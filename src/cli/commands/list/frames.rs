@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use veritar_archive::{MemberAction, Segment, Sink};
 use veritar_core::Entry;
 use veritar_report::{ListedFrame, frame_object, write_frame, write_json};
+use veritar_verify::ArchiveReader;
 
 use super::{List, ListFormat};
 use crate::cli::args::options;
@@ -21,10 +22,15 @@ const TRAILER_SEGMENT: &str = "trailer";
 const LOST_SEGMENT: &str = "lost";
 
 pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
-    let mut options = options::read_options(&args.reading, "none", "none")?;
+    // The listing shows no digests, so none are computed.
+    let member_hash = "none";
+    let archive_hash = "none";
+    let mut options = options::read_options(&args.reading, member_hash, archive_hash)?;
     options.salvage = args.salvage;
     let is_json = args.format == ListFormat::Jsonl;
-    let new_writer = |_: &_| SegmentWriter {
+
+    // `inspect` creates the sink once the archive is open, because other sinks depend on the reader.
+    let new_writer = |_reader: &ArchiveReader| SegmentWriter {
         out: Box::new(output::standard()),
         is_json,
         path: Vec::new(),
