@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel, sync_channel};
 use std::sync::{Arc, RwLock};
@@ -174,7 +175,7 @@ impl Scheduler {
 /// reading an archive can take hours.
 ///
 /// # Panics
-/// Panics if `work` panics.
+/// If `work` panics, the panic is resumed on the calling thread in place of passing on that result.
 fn for_each_in_order<T: Send + 'static>(
     count: usize,
     threads: usize,
@@ -194,7 +195,14 @@ fn for_each_in_order<T: Send + 'static>(
         std::thread::spawn(move || {
             while take_slot.send(()).is_ok() {
                 let index = next.fetch_add(1, Ordering::Relaxed);
-                if index >= count || sender.send((index, work(index))).is_err() {
+                if index >= count {
+                    return;
+                }
+                // A panic is sent like a result. If an index never arrived, no later slot would be freed, and the
+                // other workers would block forever.
+                let result = catch_unwind(AssertUnwindSafe(|| work(index)));
+                let has_panicked = result.is_err();
+                if sender.send((index, result)).is_err() || has_panicked {
                     return;
                 }
             }
@@ -203,16 +211,20 @@ fn for_each_in_order<T: Send + 'static>(
     let workers: Vec<JoinHandle<()>> = workers.collect();
     drop((sender, take_slot));
 
+    let mut deliver = |index: usize, result: std::thread::Result<T>| match result {
+        Ok(result) => receive(index, result),
+        Err(panic) => resume_unwind(panic),
+    };
     let (mut out_of_order, mut expected) = (BTreeMap::new(), 0);
     loop {
         match results.recv_timeout(SIGNAL_INTERVAL) {
             Ok((index, result)) => drop(out_of_order.insert(index, result)),
             Err(RecvTimeoutError::Timeout) => {}
-            // All threads have ended, either normally or by a panic.
+            // All threads have ended.
             Err(RecvTimeoutError::Disconnected) => break,
         }
         while let Some(result) = out_of_order.remove(&expected) {
-            if receive(expected, result).is_break() {
+            if deliver(expected, result).is_break() {
                 return;
             }
             expected += 1;
@@ -220,13 +232,13 @@ fn for_each_in_order<T: Send + 'static>(
         }
         if is_stopped() {
             out_of_order.extend(results.try_iter());
-            let _ = out_of_order.into_iter().try_for_each(|(index, result)| receive(index, result));
+            let _ = out_of_order.into_iter().try_for_each(|(index, result)| deliver(index, result));
             return;
         }
     }
     for worker in workers {
         if let Err(panic) = worker.join() {
-            std::panic::resume_unwind(panic);
+            resume_unwind(panic);
         }
     }
 }
@@ -252,6 +264,27 @@ mod tests {
             };
             for_each_in_order(200, threads, work, receive, || false);
             assert_eq!(received, (0..200).map(|item| (item, item * 2)).collect::<Vec<_>>(), "{threads} threads");
+        }
+    }
+
+    #[test]
+    fn a_panic_reaches_the_caller_after_the_earlier_results() {
+        for threads in [1, 2, 7] {
+            let mut received = Vec::new();
+            let work = |item: usize| assert!(item != 3, "item 3 fails");
+            let receive = |item, ()| {
+                received.push(item);
+                ControlFlow::Continue(())
+            };
+            // The deadline makes the test fail instead of hang if the workers block.
+            let started = Instant::now();
+            let is_overdue = || started.elapsed() > Duration::from_secs(30);
+
+            // There are more items than slots.
+            let result = catch_unwind(AssertUnwindSafe(|| for_each_in_order(1000, threads, work, receive, is_overdue)));
+            assert!(!is_overdue(), "{threads} threads");
+            assert_eq!(result.unwrap_err().downcast_ref::<&str>(), Some(&"item 3 fails"));
+            assert_eq!(received, [0, 1, 2], "{threads} threads");
         }
     }
 
