@@ -32,14 +32,14 @@ impl ExtractionCheck {
     ) {
         // If the member's own path is absolute, an absolute target just names another member.
         let is_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
-        let is_unsafe = unsafe_reason(entry.link).is_some();
-        if is_absolute || is_unsafe {
+        let is_unsafe_path = unsafe_reason(entry.link).is_some();
+        if is_absolute || is_unsafe_path {
             let message = "hard link to a target outside the extraction directory";
             self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, message);
         }
         // The check continues for a target that is merely absolute, because extractors remove the leading slash and
         // look for the target in the archive.
-        if is_unsafe {
+        if is_unsafe_path {
             return;
         }
 
