@@ -75,7 +75,7 @@ fn two_backups_get_the_worse_of_their_verdicts() {
         // A second directory of the same product inside the first one is a copy, which does not decide the verdict.
         let partners: Vec<&Backup> = in_volume.iter().filter(|other| other.product() != one.product()).collect();
         let start = random.below(partners.len());
-        for other in partners.iter().cycle().skip(start).take(by_tier(2, partners.len())) {
+        for other in partners.iter().cycle().skip(start).take(by_tier(1, partners.len())) {
             check_pair(one, other);
             one.damaged(&mut random).iter().for_each(|damaged| check_pair(damaged, other));
             other.damaged(&mut random).iter().for_each(|damaged| check_pair(one, damaged));

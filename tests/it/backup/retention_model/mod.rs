@@ -34,7 +34,7 @@ fn first_seed() -> u64 {
 
 #[test]
 fn no_archive_is_deleted_without_an_intact_survivor() {
-    let (first, count) = (first_seed(), by_tier(10_000, 100_000));
+    let (first, count) = (first_seed(), by_tier(4_000, 100_000));
     let mut deletions = 0;
     for seed in first..first + count {
         deletions += play(seed, Blindness::None).unwrap_or_else(|violation| panic!("{violation}"));

@@ -66,6 +66,7 @@ fn problems(page: &Path, checks: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "nightly: renders a very large page in a browser"]
 fn fifty_thousand_findings_can_be_searched() {
     const TEST: &str = "fifty_thousand_findings_can_be_searched";
     if !program(TEST, "chromium") {

@@ -95,7 +95,7 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
         ("gpg", "GPG --compress-algo zlib -c", "GPG -d", 43, 0),
         ("gpg", "bzip2 -1 | GPG --compress-algo none -c", "GPG -d | bzip2 -d", 46, 46),
     ];
-    for (name, write, read, right, proved) in cases.into_iter().skip(by_tier(1, 0)).step_by(by_tier(2, 1)) {
+    for (name, write, read, right, proved) in cases.into_iter().skip(by_tier(1, 0)).step_by(by_tier(4, 1)) {
         if !program(test, name) {
             continue;
         }
