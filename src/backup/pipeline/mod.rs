@@ -447,7 +447,7 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
     }
 }
 
-/// Records the result of [`stream`] in `result`. Returns the written archive if it is complete.
+/// Records the result of [`stream()`] in `result`. Returns the written archive if it is complete.
 fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut BackupResult) -> Option<WrittenArchive> {
     let StreamResult { archive, product_bytes, outcome } = streamed;
     let mut written = match archive {
