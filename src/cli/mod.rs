@@ -45,6 +45,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let typed = match TypedArgs::<Args>::parse(arguments.clone()) {
         Ok(typed) => typed,
         Err(error) => {
+            let error = typing_errors::without_secrets(error);
             if error.use_stderr() {
                 backup::notify_of_invalid_command_line(&arguments, &error);
             }

@@ -1,8 +1,11 @@
-//! Suggests the right spelling for commands and options that do not exist, but whose meaning is clear.
+//! Improves the errors of the command-line parser. It suggests the right spelling for commands and options that do not
+//! exist but whose meaning is clear, and it keeps secrets out of the message.
 
 use std::path::Path;
 
 use clap::error::{ContextKind, ContextValue};
+
+use crate::cli::terminal::url_secrets::without_url_secrets;
 
 /// Names that other programs have for a command, and what to run instead.
 const COMMANDS: [(&[&str], &str); 5] = [
@@ -39,6 +42,20 @@ pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
         error.remove(ContextKind::Usage);
         let suggested = ContextValue::String("--passphrase-file".to_owned());
         error.insert(ContextKind::SuggestedArg, suggested);
+    }
+    error
+}
+
+/// Hides passwords in the words of the command line that the error repeats.
+pub(crate) fn without_secrets(mut error: clap::Error) -> clap::Error {
+    for kind in [ContextKind::InvalidValue, ContextKind::InvalidArg, ContextKind::InvalidSubcommand] {
+        let Some(ContextValue::String(typed)) = error.get(kind) else { continue };
+        let safe = without_url_secrets(typed);
+        if safe != *typed {
+            error.insert(kind, ContextValue::String(safe));
+            // A tip can repeat the word.
+            error.remove(ContextKind::Suggested);
+        }
     }
     error
 }

@@ -24,6 +24,7 @@ use veritar_verify::Error;
 use veritar_verify::document::Overall;
 
 use super::output;
+use super::url_secrets::without_url_secrets;
 
 /// An exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -124,7 +125,7 @@ impl CliError {
     /// Returns the error as text, for receipts and notifications.
     pub(crate) fn message(&self) -> String {
         match self {
-            Self::Usage(message) | Self::InputOutput(message) => message.clone(),
+            Self::Usage(message) | Self::InputOutput(message) => without_url_secrets(message),
             Self::Rules(errors) => errors.to_string(),
             Self::ClosedPipe | Self::Unprintable => "output could not be written".to_owned(),
         }
@@ -133,7 +134,7 @@ impl CliError {
     /// Prints the error on standard error.
     pub(crate) fn print(&self) {
         match self {
-            Self::Usage(message) | Self::InputOutput(message) => output::print_error(message),
+            Self::Usage(_) | Self::InputOutput(_) => output::print_error(&self.message()),
             Self::Rules(errors) => output::print_rule_errors(errors),
             Self::ClosedPipe | Self::Unprintable => {}
         }

@@ -16,6 +16,7 @@ mod rules_from_several;
 mod rules_init;
 mod rules_test;
 mod saved_texts;
+mod secrets_in_urls;
 mod terminal;
 mod trust;
 mod unlock_swarm;
