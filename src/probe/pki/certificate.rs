@@ -1,4 +1,8 @@
 //! Parses X.509 certificates (RFC 5280), as far as is needed to check one and compare it with others.
+//!
+//! A certificate binds the name of a *subject* to a public key. It is signed by an *issuer*, which is normally a
+//! certificate authority (CA). In a *chain*, each certificate is signed by the one above it, up to a root CA that signs
+//! its own. The binary encoding of a certificate is called DER, and its text form is called PEM.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -50,13 +54,14 @@ pub struct Certificate {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Extensions {
     basic_constraints: Option<BasicConstraints>,
-    /// The keyCertSign bit of the key usage.
+    /// Whether the extension "key usage" allows signing certificates, or `None` if that extension is absent.
     may_sign_certificates: Option<bool>,
     subject_key_id: Option<Vec<u8>>,
     authority_key_id: Option<Vec<u8>>,
     alt_names: Vec<String>,
 }
 
+/// The extension that says whether the subject is a CA.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct BasicConstraints {
     is_ca: bool,
@@ -169,7 +174,11 @@ impl Certificate {
     /// The serial number in hexadecimal.
     pub fn serial(&self) -> String {
         let bytes = self.field(&self.serial);
-        let bytes = bytes.strip_prefix(&[0]).filter(|rest| !rest.is_empty()).unwrap_or(bytes);
+        // DER puts a zero byte before a number whose top bit is set, to keep it positive. That byte is not shown.
+        let bytes = match bytes {
+            [0, rest @ ..] if !rest.is_empty() => rest,
+            _ => bytes,
+        };
         hex(bytes.get(..bytes.len().min(64)).unwrap_or_default())
     }
 
@@ -204,7 +213,8 @@ impl Certificate {
             return Err("its key usage does not include signing certificates".into());
         }
         match self.extensions.basic_constraints {
-            // Versions before 3 have no extensions.
+            // A certificate before version 3 has no extensions, so it cannot mark itself as a CA. It is accepted as
+            // one.
             None if self.version < 3 => Ok(()),
             Some(BasicConstraints { is_ca: true, max_path_length: Some(max) }) if cas_below > max => {
                 Err(format!("its path length allows {max} CAs below it, not {cas_below}"))
@@ -224,7 +234,8 @@ impl Certificate {
         self.issuer_digest == issuer.subject_digest
     }
 
-    /// Whether the authority key identifier is the subject key identifier of `issuer`; `None` if either is missing.
+    /// Whether the key ID by which this certificate refers to its signing key is the ID of the key of `issuer`. Both
+    /// IDs are optional, and the result is `None` if either is missing.
     pub fn authority_key_id_matches(&self, issuer: &Self) -> Option<bool> {
         Some(self.extensions.authority_key_id.as_ref()? == issuer.extensions.subject_key_id.as_ref()?)
     }
@@ -247,12 +258,12 @@ impl Certificate {
     pub(super) fn check_signature(&self, issuer: &Self) -> SignatureCheck {
         static KNOWN: Mutex<KnownSignatures> = Mutex::new(BTreeMap::new());
         let key = (self.fingerprint(), issuer.public_key.fingerprint());
-        let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(result) = known().get(&key) {
+        let lock_cache = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(result) = lock_cache().get(&key) {
             return result.clone();
         }
         let result = self.compute_signature_check(issuer);
-        let mut known = known();
+        let mut known = lock_cache();
         if known.len() >= MAX_KNOWN_SIGNATURES {
             known.clear();
         }
@@ -303,6 +314,7 @@ impl Extensions {
         Ok(extensions)
     }
 
+    /// Parses the `value` of the extension `id` and stores it. Unknown extensions are ignored.
     fn add(&mut self, id: Option<Oid>, value: &[u8]) -> Result<(), DerError> {
         let mut der = DerReader::new(value);
         match id {

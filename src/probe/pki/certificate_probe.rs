@@ -1,4 +1,9 @@
 //! The probe `certificate` checks a file with one or more X.509 certificates, in PEM or DER.
+//!
+//! Each certificate names its *issuer*, the certificate authority (CA) that signed it. A certificate is *self-issued*
+//! if the issuer has the certificate's own name, as with a root CA. Programs use the first certificate of a file. The
+//! others usually belong to the CAs above it. Wherever a severity is an `Option`, `None` selects the default severity
+//! of the finding code.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{hex, to_usize};
@@ -77,13 +82,13 @@ const SECONDS_PER_DAY: i64 = 86_400;
 struct Settings {
     needs_authority: bool,
     allows_empty: bool,
-    expired: Option<Severity>,
+    expired_severity: Option<Severity>,
     min_days: Option<i64>,
 }
 
 impl Settings {
     fn parse(settings: &ProbeSettings) -> Result<Self, String> {
-        let expired = match settings.get("expired").map(Vec::as_slice) {
+        let expired_severity = match settings.get("expired").map(Vec::as_slice) {
             None => None,
             Some(values) => {
                 let severity = if let [word] = values { Severity::from_word(word) } else { None };
@@ -94,7 +99,7 @@ impl Settings {
         Ok(Self {
             needs_authority: has_word(settings, "authority", "required")?,
             allows_empty: has_word(settings, "empty", "allowed")?,
-            expired,
+            expired_severity,
             min_days: min_days.map(i64::from),
         })
     }
@@ -128,12 +133,14 @@ impl CertificateChecker {
             self.result.add_fact("encoding", "DER");
             self.read_der(content);
         } else {
-            return self.report_none(content_type::describe_other(content));
+            return self.report_no_certificate(content_type::describe_other(content));
         }
         self.check_certificates();
         self.report_facts_and_evidence();
     }
 
+    /// Adds the facts, and moves the certificates into the evidence, where they can be compared with other members.
+    /// This empties `self.certificates`, so it must be the last step.
     fn report_facts_and_evidence(&mut self) {
         if !self.is_first_damaged
             && let Some((_, first)) = self.certificates.first()
@@ -184,7 +191,7 @@ impl CertificateChecker {
         }
         if !has_certificate && !has_damage {
             let found = if others.is_empty() { content_type::describe_other(content) } else { &others.join(", ") };
-            self.report_none(found);
+            self.report_no_certificate(found);
         }
     }
 
@@ -217,7 +224,7 @@ impl CertificateChecker {
             return self.add_fault(&code::CERTIFICATE_DAMAGED, error.offset, error.message);
         }
         if !matches!(content_type, ContentType::Certificate | ContentType::Unknown) {
-            return self.report_none(&format!("{} in DER", content_type.name()));
+            return self.report_no_certificate(&format!("{} in DER", content_type.name()));
         }
         match Certificate::parse(content) {
             Ok((certificate, length)) => {
@@ -230,7 +237,7 @@ impl CertificateChecker {
         }
     }
 
-    fn report_none(&mut self, found: &str) {
+    fn report_no_certificate(&mut self, found: &str) {
         self.result.add_fault(&code::CERTIFICATE_NONE, None, format!("no certificate; the file contains {found}"));
     }
 
@@ -275,16 +282,24 @@ impl CertificateChecker {
                 );
             }
         }
-        if self.settings.needs_authority
-            && let Some((offset, first)) = self.certificates.first()
-            && !self.certificates.iter().any(|(_, certificate)| certificate.check_may_issue(0).is_ok())
-        {
-            let reason = first.check_may_issue(0).err().unwrap_or_default();
-            let message = format!("{}: {reason}", first.subject());
-            let offset = u64::try_from(*offset).ok();
-            faults.push(ContentFault { code: &code::CERTIFICATE_NO_AUTHORITY, severity: None, message, offset });
+        if self.settings.needs_authority {
+            faults.extend(self.missing_authority_fault());
         }
         self.result.extend_faults(faults);
+    }
+
+    /// Returns a fault if the file has certificates, but none of them belongs to a CA.
+    fn missing_authority_fault(&self) -> Option<ContentFault> {
+        let (offset, first) = self.certificates.first()?;
+        let has_authority = self.certificates.iter().any(|(_, certificate)| certificate.check_may_issue(0).is_ok());
+        if has_authority {
+            return None;
+        }
+
+        let reason = first.check_may_issue(0).err().unwrap_or_default();
+        let message = format!("{}: {reason}", first.subject());
+        let offset = u64::try_from(*offset).ok();
+        Some(ContentFault { code: &code::CERTIFICATE_NO_AUTHORITY, severity: None, message, offset })
     }
 
     fn check_validity(
@@ -301,15 +316,15 @@ impl CertificateChecker {
         let Some(restore_time) = self.restore_time else { return };
         // The first certificate of a server must be valid. Any other invalid certificate is only a warning, as long as
         // the file also has a valid one.
-        let is_leaf = index == 0 && !certificate.is_ca();
+        let is_server_certificate = index == 0 && !certificate.is_ca();
         let is_none_valid = || {
             let mut others = self.certificates.iter().map(|(_, other)| other);
             others.all(|other| restore_time < other.not_before() || restore_time > other.not_after())
         };
-        let severity = || if is_leaf || is_none_valid() { None } else { Some(Severity::Warning) };
+        let severity = || if is_server_certificate || is_none_valid() { None } else { Some(Severity::Warning) };
         let seconds_left = end.saturating_sub(restore_time);
         if restore_time > end {
-            let severity = self.settings.expired.or_else(severity);
+            let severity = self.settings.expired_severity.or_else(severity);
             report(&code::CERTIFICATE_EXPIRED, severity, format!("expired on {}", format_time(end)));
         } else if restore_time < start {
             report(&code::CERTIFICATE_NOT_YET_VALID, severity(), format!("not valid before {}", format_time(start)));
@@ -330,7 +345,7 @@ impl CertificateChecker {
     ) {
         let mut has_mismatch = false;
         // Whether a mismatch must be damage, rather than a signature by another key with the same name.
-        let mut is_certain = false;
+        let mut is_certainly_damaged = false;
         let mut unsupported = None;
         let issuers = self.certificates.iter().map(|(_, other)| other).filter(|other| {
             certificate.issuer_name_matches(other) && certificate.authority_key_id_matches(other) != Some(false)
@@ -340,10 +355,11 @@ impl CertificateChecker {
                 SignatureCheck::Valid => return,
                 SignatureCheck::Invalid => {
                     has_mismatch = true;
-                    // A CA that renews its key keeps its name, so the name alone does not prove that `issuer` made the
-                    // signature. It is enough for a self-issued first certificate, or one with an authority key ID.
+                    // A CA that renews its key keeps its name, so `issuer` may hold another key than the one that made
+                    // the signature. The mismatch counts as damage in two cases: the certificate identifies its signing
+                    // key by an ID, or it is a root at the start of the file, which signs itself.
                     let is_first_and_self_issued = index == 0 && certificate.is_self_issued();
-                    is_certain |= certificate.has_authority_key_id() || is_first_and_self_issued;
+                    is_certainly_damaged |= certificate.has_authority_key_id() || is_first_and_self_issued;
                 }
                 SignatureCheck::Unsupported(reason) => unsupported = Some(reason),
             }
@@ -354,15 +370,15 @@ impl CertificateChecker {
             let message = "signed by another key of this CA, which is not in this file";
             report(&code::CERTIFICATE_SIGNATURE, Some(Severity::Info), message.to_owned());
         } else if has_mismatch {
-            let severity = if is_certain { None } else { Some(Severity::Warning) };
+            let severity = if is_certainly_damaged { None } else { Some(Severity::Warning) };
             let key = if certificate.is_self_issued() { "its own key" } else { "the key of its issuer in this file" };
             report(&code::CERTIFICATE_SIGNATURE, severity, format!("signature does not match {key}"));
         }
     }
 
-    /// Whether the certificate holds a CA's new key, signed with its old key. Clients that only know the old key can
-    /// then accept certificates that the new key has signed. The new key is evidently intact if it has signed one of
-    /// the earlier certificates in the file.
+    /// Whether the certificate is *cross-signed*, which means that it holds a CA's new key and is signed with the old
+    /// key. Such a certificate looks like a root whose signature is damaged. It is told apart by an earlier certificate
+    /// in the file that was signed with its key, because that proves the key intact.
     fn is_cross_signed(&self, index: usize, certificate: &Certificate) -> bool {
         let mut earlier = self.certificates.iter().take(index).map(|(_, earlier)| earlier);
         certificate.is_self_issued()
@@ -372,6 +388,7 @@ impl CertificateChecker {
             })
     }
 
+    /// Reports a fault. Damage that is found before any valid certificate also sets `is_first_damaged`.
     fn add_fault(&mut self, code: &'static Code, offset: usize, message: impl Into<String>) {
         self.is_first_damaged |= code == &code::CERTIFICATE_DAMAGED && self.certificates.is_empty();
         self.result.add_fault(code, u64::try_from(offset).ok(), message);

@@ -1,4 +1,7 @@
 //! Recognises the content of a file or PEM block, so that a finding can say what a misplaced file contains instead.
+//!
+//! DER is the binary encoding of keys and certificates. It has no magic number, so an object is recognised by the types
+//! (*tags*) of its first fields. A PEM block is DER in base64, with a label such as `CERTIFICATE` in its first line.
 
 use veritar_core::escaped_short;
 
@@ -12,9 +15,12 @@ const FIELD_0: u8 = constructed_field(0);
 /// The kind of object that a DER value contains, as detected from its structure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ContentType {
+    /// A private key of any algorithm.
     Pkcs8,
     EncryptedPkcs8,
+    /// An RSA private key.
     Pkcs1,
+    /// An elliptic-curve private key.
     Sec1,
     Dsa,
     PublicKey,
@@ -40,6 +46,7 @@ impl ContentType {
         let tags = (first.tag, second.map(|value| value.tag), third.map(|value| value.tag));
         Some(match tags {
             (INTEGER, Some(SEQUENCE), Some(OCTET_STRING)) => Self::Pkcs8,
+            // A PKCS#12 store begins with its version, which is always 3.
             (INTEGER, Some(SEQUENCE), _) if first.small_integer() == Some(3) => Self::Pkcs12,
             (INTEGER, Some(OCTET_STRING), _) => Self::Sec1,
             (INTEGER, Some(INTEGER), None) => Self::RsaPublicKey,
@@ -134,9 +141,10 @@ pub(super) fn describe_other(content: &[u8]) -> &'static str {
         "an OpenSSH public key"
     } else if content.iter().all(u8::is_ascii_whitespace) {
         "only white space"
+    // A DER sequence of the usual size begins with the bytes 30 82, which become `MII` in base64.
     } else if head.starts_with(b"MII") && head.iter().all(is_base64) {
         "base64 without BEGIN and END lines"
-    } else if head.iter().any(|byte| matches!(byte, 0..=8 | 14..=31 | 127)) {
+    } else if head.iter().any(|byte| is_control_character(*byte)) {
         "binary data that is not DER"
     } else {
         "text without a BEGIN line"
@@ -146,5 +154,10 @@ pub(super) fn describe_other(content: &[u8]) -> &'static str {
 /// Whether a file looks like DER: it begins with a SEQUENCE, and binary bytes follow soon.
 pub(super) fn is_der(content: &[u8]) -> bool {
     let mut head = content.iter().take(64);
-    content.first() == Some(&SEQUENCE) && head.any(|byte| matches!(byte, 0..=8 | 14..=31 | 127..))
+    content.first() == Some(&SEQUENCE) && head.any(|byte| is_control_character(*byte) || !byte.is_ascii())
+}
+
+/// Whether the byte is an ASCII control character other than white space. Text files have no such bytes.
+pub(super) fn is_control_character(byte: u8) -> bool {
+    matches!(byte, 0..=8 | 14..=31 | 127)
 }

@@ -35,19 +35,20 @@ pub enum DecryptionError {
     WrongPassword,
 }
 
-/// Decrypts an EncryptedPrivateKeyInfo in DER and returns the PrivateKeyInfo.
+/// Decrypts a PKCS#8 key. Both the input and the result are in DER, the binary encoding of keys.
 ///
 /// # Errors
 /// See [`DecryptionError`].
 pub(crate) fn decrypt_pkcs8(der: &[u8], password: &[u8]) -> Result<Zeroizing<Vec<u8>>, DecryptionError> {
-    let Pbes2 { salt, iterations, iv, ciphertext } =
-        Pbes2::parse(der).map_err(|_| DecryptionError::Damaged)?.ok_or(DecryptionError::Unsupported)?;
+    let parsed = Pbes2::parse(der).map_err(|_| DecryptionError::Damaged)?;
+    let Pbes2 { salt, iterations, iv, ciphertext } = parsed.ok_or(DecryptionError::Unsupported)?;
     let mut key = Zeroizing::new([0; AES_256_KEY_BYTES]);
     pbkdf2::pbkdf2_hmac::<Sha1>(password, salt, iterations, key.as_mut_slice());
     decrypt(&key, iv, ciphertext, ContentType::Pkcs8)
 }
 
-/// Decrypts an EC key from a PEM block with the header `DEK-Info`, and returns the ECPrivateKey in DER.
+/// Decrypts an elliptic-curve key in OpenSSL's traditional format, and returns it in DER. `dek_info` is the value of
+/// the PEM header `DEK-Info`: the cipher, a comma, and the initialization vector in hexadecimal.
 ///
 /// # Errors
 /// See [`DecryptionError`].
@@ -68,7 +69,9 @@ pub(crate) fn decrypt_traditional(
     let second = Md5::new().chain_update(first.as_slice()).chain_update(password).chain_update(salt).finalize();
     let second: Zeroizing<[u8; 16]> = Zeroizing::new(second.into());
     let mut key = Zeroizing::new([0; AES_256_KEY_BYTES]);
-    key.iter_mut().zip(first.iter().chain(second.iter())).for_each(|(byte, digest)| *byte = *digest);
+    for (key_byte, digest_byte) in key.iter_mut().zip(first.iter().chain(second.iter())) {
+        *key_byte = *digest_byte;
+    }
     decrypt(&key, &iv, ciphertext, ContentType::Sec1)
 }
 

@@ -74,6 +74,7 @@ impl<'a> DerReader<'a> {
     pub(super) fn next(&mut self) -> Result<DerValue<'a>, DerError> {
         let error = |message: &str| DerError::new(self.offset, message);
         let (&tag, rest) = self.bytes.split_first().ok_or_else(|| error("truncated before the value"))?;
+        // If the five low bits are all set, the tag continues in further bytes.
         if tag & 0x1F == 0x1F {
             return Err(error("tag longer than one byte, which no key or certificate uses"));
         }
@@ -166,7 +167,8 @@ impl<'a> DerValue<'a> {
         }
     }
 
-    /// A non-negative INTEGER, big-endian without leading zeros.
+    /// Returns the bytes of a non-negative INTEGER, big-endian and without leading zeros. DER stores integers in two's
+    /// complement, so it needs one leading zero exactly if the top bit of the number is set.
     pub(super) fn unsigned(&self, name: &str) -> Result<&'a [u8], DerError> {
         let error = |problem: &str| DerError::new(self.offset, format!("{name} {problem}"));
         match self.content {

@@ -1,6 +1,9 @@
 //! Compares the private keys, certificates and issuers that the probes found in different members of an archive.
 //!
 //! A certificate is compared either with the keys and issuers in its own directory, or with issuers anywhere.
+//!
+//! An *issuer* is a member with the certificate of a certificate authority (CA). A *chain* is the list of certificates
+//! in one file. Its first certificate is the one in use, and the others belong to the CAs that signed it.
 
 use std::collections::BTreeMap;
 
@@ -65,7 +68,7 @@ pub fn check_directories(
     issuers: Option<Members<'_>>,
     max_comparisons: u64,
 ) -> Vec<ComparedFault> {
-    let (has_keys, has_issuers) = (keys.is_some(), issuers.is_some());
+    let (expects_keys, expects_issuers) = (keys.is_some(), issuers.is_some());
     let directories = group_by_directory(keys.unwrap_or_default(), certificates, issuers.unwrap_or_default());
 
     let mut budget = ComparisonBudget(max_comparisons);
@@ -73,7 +76,7 @@ pub fn check_directories(
     for DirectoryMembers { keys, certificates, issuers } in directories.values() {
         // Report a directory that has certificates but no keys, or keys but no certificates.
         match (certificates.first(), keys.first()) {
-            (Some(certificate), None) if has_keys => {
+            (Some(certificate), None) if expects_keys => {
                 let message = "the folder has no private key for this certificate";
                 faults.push(certificate.fault(&code::CERTIFICATE_UNPAIRED, message.to_owned()));
             }
@@ -95,10 +98,10 @@ pub fn check_directories(
                         return faults;
                     }
                     let outcome = check_key(public, chain);
-                    faults.extend(fault(certificate, outcome, &code::CERTIFICATE_KEY_MISMATCH, key));
+                    faults.extend(comparison_fault(certificate, outcome, &code::CERTIFICATE_KEY_MISMATCH, key));
                 }
             }
-            if has_issuers && issuers.is_empty() {
+            if expects_issuers && issuers.is_empty() {
                 faults.extend(missing_issuer(certificate, chain));
             }
             for issuer in issuers {
@@ -111,19 +114,21 @@ pub fn check_directories(
                     return faults;
                 }
                 let outcome = check_issuer(chain, issuer_certificates);
-                faults.extend(fault(certificate, outcome, &code::CERTIFICATE_NOT_ISSUED, issuer));
+                faults.extend(comparison_fault(certificate, outcome, &code::CERTIFICATE_NOT_ISSUED, issuer));
             }
         }
     }
     faults
 }
 
-/// Checks that each certificate was issued by one of the `issuers`. If `named` is not empty, only certificates whose
-/// issuer's name contains one of its strings are checked.
+/// Checks that each certificate was issued by one of the `issuers`.
+///
+/// `name_filters` restricts the check to certificates whose issuer has one of these strings in its name. An empty list
+/// selects all certificates.
 pub fn check_issued(
     certificates: Members<'_>,
     mut issuers: Members<'_>,
-    named: &[String],
+    name_filters: &[String],
     max_comparisons: u64,
 ) -> Vec<ComparedFault> {
     issuers.retain(|issuer| !certificates_in(&issuer.result.evidence).is_empty());
@@ -132,7 +137,7 @@ pub fn check_issued(
         let chain = certificates_in(&certificate.result.evidence);
         let Some(first) = chain.first() else { continue };
         let issuer_name = first.issuer();
-        let is_selected = named.is_empty() || named.iter().any(|name| issuer_name.contains(name));
+        let is_selected = name_filters.is_empty() || name_filters.iter().any(|name| issuer_name.contains(name));
         if !is_selected {
             continue;
         }
@@ -142,7 +147,8 @@ pub fn check_issued(
                 return faults;
             }
             let candidates = certificates_in(&issuer.result.evidence);
-            let fault = fault(certificate, check_issuer(chain, candidates), &code::CERTIFICATE_NOT_ISSUED, issuer);
+            let fault =
+                comparison_fault(certificate, check_issuer(chain, candidates), &code::CERTIFICATE_NOT_ISSUED, issuer);
             if fault.is_none() {
                 best_fault = None;
                 break;
@@ -157,9 +163,11 @@ pub fn check_issued(
     faults
 }
 
-/// Returns the fault for a certificate whose directory has no issuer. There is no fault if the issuer is in the same
-/// file, as with a self-signed root, because the probe has then checked the signature. A root whose names or key
-/// identifiers are damaged no longer looks self-signed, and is reported here.
+/// Returns the fault for a certificate whose directory has no issuer.
+///
+/// There is no fault if the issuer is in the same file, as with a self-signed root, because the probe has then checked
+/// the signature. Damage to the names or key identifiers of a root makes it seem to have another issuer, so such a root
+/// does get the fault.
 fn missing_issuer(certificate: &MemberEvidence, chain: &[Certificate]) -> Option<ComparedFault> {
     let first = chain.first()?;
     let is_issuer = |other| first.issuer_name_matches(other) && first.authority_key_id_matches(other) != Some(false);
@@ -169,12 +177,13 @@ fn missing_issuer(certificate: &MemberEvidence, chain: &[Certificate]) -> Option
 
     let message = format!("signature not checked: the folder has no issuer for {}", first.subject());
     let mut fault = certificate.fault(&code::CERTIFICATE_NOT_COMPARED, message);
+    // The certificate of a CA may be such a damaged root, so it gets a warning.
     fault.fault.severity = first.is_ca().then_some(Severity::Warning);
     Some(fault)
 }
 
-/// The fault for a comparison with `other` that did not succeed.
-fn fault(
+/// Converts the outcome of comparing `certificate` with `other` to a fault. Returns `None` if the two match.
+fn comparison_fault(
     certificate: &MemberEvidence,
     outcome: PairCheck,
     mismatch: &'static Code,

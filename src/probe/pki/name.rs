@@ -85,6 +85,7 @@ pub(super) fn attribute(name: &[u8], kind: &str) -> Option<String> {
 /// Returns a digest that is equal for equal names. As in RFC 5280, string types, case and repeated spaces are ignored.
 pub(super) fn digest(name: &[u8]) -> [u8; 32] {
     let mut hash = Sha256::new();
+    // Each part is preceded by its length, so that `ab`, `c` and `a`, `bc` have different digests.
     let mut add = |bytes: &[u8]| {
         hash.update(to_u64(bytes.len()).to_be_bytes());
         hash.update(bytes);
@@ -112,6 +113,7 @@ pub(super) fn parse_time(value: &DerValue<'_>) -> Result<i64, DerError> {
         UTC_TIME => {
             let (year, rest) = digits.split_at_checked(2).ok_or_else(error)?;
             let year: i16 = year.parse().map_err(|_| error())?;
+            // A year of two digits lies between 1950 and 2049.
             (year.saturating_add(if year < 50 { 2000 } else { 1900 }), rest)
         }
         GENERALIZED_TIME => {
@@ -125,11 +127,11 @@ pub(super) fn parse_time(value: &DerValue<'_>) -> Result<i64, DerError> {
     if rest.len() != 10 {
         return Err(error());
     }
-    let pair = |index: usize| -> Option<i8> {
+    let two_digits = |index: usize| -> Option<i8> {
         let start = index.checked_mul(2)?;
         rest.get(start..start.checked_add(2)?)?.parse().ok()
     };
-    let fields = (pair(0), pair(1), pair(2), pair(3), pair(4));
+    let fields = (two_digits(0), two_digits(1), two_digits(2), two_digits(3), two_digits(4));
     let (Some(month), Some(day), Some(hour), Some(minute), Some(second)) = fields else { return Err(error()) };
     let time = DateTime::new(year, month, day, hour, minute, second, 0).map_err(|_| error())?;
     Ok(time.duration_since(EPOCH).as_secs())

@@ -121,7 +121,8 @@ pub(super) fn dotted(bytes: &[u8]) -> Option<String> {
 /// The name that is returned for bytes that are not a valid identifier.
 const INVALID: &str = "no object identifier";
 
-/// Whether a name returned by this module is only a number, or [`INVALID`].
+/// Whether a lookup in this module found no readable name. Its result `name` is then [`INVALID`] or a dotted number.
+/// For a curve, the caller may have put `EC ` before it.
 pub(super) fn is_unnamed(name: &str) -> bool {
     let name = name.trim_start_matches("EC ");
     name == INVALID || name.starts_with(|first: char| first.is_ascii_digit())

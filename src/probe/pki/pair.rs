@@ -1,4 +1,7 @@
 //! Checks whether a private key, a certificate and its issuer belong together.
+//!
+//! The *issuer* is the certificate authority (CA) that signed a certificate. A file can continue with *intermediate*
+//! CAs, which form a chain of signatures from its first certificate to a trusted issuer.
 
 use super::certificate::Certificate;
 use super::private_key::PublicHalf;
@@ -23,6 +26,8 @@ pub enum PairCheck {
 /// Checks that a private key belongs to the first of `certificates`, the one that servers present.
 pub fn check_key(key: &PublicHalf, certificates: &[Certificate]) -> PairCheck {
     let Some(first) = certificates.first() else { return PairCheck::Undetermined("no certificate".into()) };
+    // A derived public key was computed from the private key. A stated one is only what the key file claims, so it
+    // cannot prove a match.
     let (public_key, is_derived) = match key {
         PublicHalf::Derived(public_key) => (public_key, true),
         PublicHalf::Stated(public_key) => (public_key, false),
@@ -36,10 +41,10 @@ pub fn check_key(key: &PublicHalf, certificates: &[Certificate]) -> PairCheck {
             PairCheck::Undetermined(format!("{algorithm} keys are not supported: only the public halves are equal"))
         };
     }
-    if let (PublicKey::Unsupported { .. }, PublicKey::Unsupported { .. }) = (public_key, first.public_key())
-        && algorithm == first.public_key().algorithm()
-        && !is_derived
-    {
+    let are_both_unsupported =
+        matches!((public_key, first.public_key()), (PublicKey::Unsupported { .. }, PublicKey::Unsupported { .. }));
+    let may_differ_only_in_encoding = are_both_unsupported && algorithm == first.public_key().algorithm();
+    if may_differ_only_in_encoding && !is_derived {
         // The keys may still be equal, because a point on a curve can be encoded in several ways.
         return PairCheck::Undetermined(format!("{algorithm} keys are not supported"));
     }
@@ -114,7 +119,8 @@ impl<'a> ChainSearch<'a> {
         for issuer in issuers.iter().filter(|issuer| certificate.issuer_name_matches(issuer)) {
             // A trusted certificate vouches for itself, even if it is not a CA.
             let is_same = certificate.der() == issuer.der();
-            if self.is_issued_by(certificate, issuer, if is_same { None } else { Some(cas_below) }) {
+            let cas_to_allow = if is_same { None } else { Some(cas_below) };
+            if self.is_issued_by(certificate, issuer, cas_to_allow) {
                 return true;
             }
         }
@@ -126,7 +132,8 @@ impl<'a> ChainSearch<'a> {
         for (index, issuer) in
             intermediates.iter().enumerate().filter(|(_, issuer)| certificate.issuer_name_matches(issuer))
         {
-            if used.get(index) != Some(&false) || !self.is_issued_by(certificate, issuer, Some(cas_below)) {
+            let is_tried = used.get(index) != Some(&false);
+            if is_tried || !self.is_issued_by(certificate, issuer, Some(cas_below)) {
                 continue;
             }
             if let Some(is_used) = used.get_mut(index) {
@@ -140,7 +147,10 @@ impl<'a> ChainSearch<'a> {
         false
     }
 
-    /// Checks the signature and, unless `cas_below` is `None`, that the issuer may issue the certificate.
+    /// Whether `issuer` has signed `certificate`. If not, the reason is recorded.
+    ///
+    /// With `Some(cas_below)`, the issuer must also be a CA that allows this many CAs below itself. With `None`, only
+    /// the signature is checked.
     fn is_issued_by(&mut self, certificate: &Certificate, issuer: &Certificate, cas_below: Option<u64>) -> bool {
         let Some(checks_left) = self.checks_left.checked_sub(1) else {
             self.undetermined = Some(format!("more than {MAX_SIGNATURE_CHECKS} certificates could be the issuer"));

@@ -8,6 +8,8 @@
 use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
+use super::content_type::is_control_character;
+
 /// One item of a PEM file.
 pub(super) enum PemItem<'a> {
     Block(PemBlock<'a>),
@@ -71,7 +73,7 @@ impl<'a> PemReader<'a> {
         Some((line.strip_suffix(b"\r").unwrap_or(line), offset.saturating_add(length).saturating_add(1)))
     }
 
-    /// Skips the rest of a damaged block up to its END line, unless another block begins first.
+    /// Skips the rest of a damaged block, including its END line. If the block has no END line, nothing is skipped.
     fn skip_block(&mut self) {
         let mut offset = self.offset.max(self.searched_to);
         while let Some((line, next)) = self.line(offset) {
@@ -99,7 +101,8 @@ impl<'a> PemReader<'a> {
             }
             self.offset = next;
             // RFC 1421: a line that begins with white space continues the field.
-            while let Some((_, next)) = self.line(self.offset).filter(|(line, _)| matches!(line, [b' ' | b'\t', _, ..]))
+            while let Some((line, next)) = self.line(self.offset)
+                && matches!(line, [b' ' | b'\t', _, ..])
             {
                 self.offset = next;
             }
@@ -180,7 +183,7 @@ impl<'a> Iterator for PemReader<'a> {
                 };
                 return Some(PemItem::Damaged(offset, message.into()));
             }
-            if !self.has_reported_binary && line.iter().any(|byte| matches!(byte, 0..=8 | 14..=31 | 127)) {
+            if !self.has_reported_binary && line.iter().any(|byte| is_control_character(*byte)) {
                 self.has_reported_binary = true;
                 return Some(PemItem::Irregular(offset, "binary data outside the PEM blocks"));
             }

@@ -1,6 +1,10 @@
 //! Parses private keys in PKCS#8 (RFC 5958), PKCS#1 (RFC 8017), SEC 1 (RFC 5915), OpenSSL's DSA format and OpenSSH's.
 //!
 //! Only the public half of a key is kept, and errors never quote the key.
+//!
+//! The *public half* is the public key that belongs to a private key. All formats but OpenSSH's use the binary encoding
+//! DER. PKCS#1 holds an RSA key. SEC 1 holds an elliptic-curve (EC) key, whose secret is a number (the *scalar*) and
+//! whose public half is a point on the curve. PKCS#8 is a wrapper around a key of any algorithm.
 
 use const_oid::ObjectIdentifier as Oid;
 use veritar_core::escaped_short;
@@ -19,7 +23,8 @@ use super::{oid, rsa_numbers};
 pub enum PublicHalf {
     /// The public key was computed from the private key.
     Derived(PublicKey),
-    /// The file states this public key, but it was not verified because the private key is not supported.
+    /// The file claims that this is the public key. The claim could not be verified, because this kind of private key
+    /// is not supported.
     Stated(PublicKey),
     /// The public key is unknown. The string gives the reason.
     Unavailable(String),
@@ -91,7 +96,7 @@ fn parse_pkcs8(info: &DerValue<'_>) -> Result<PrivateKey, DerError> {
     match (version.small_integer(), public_key) {
         (Some(0), None) | (Some(1), Some(_)) => {}
         (Some(0 | 1), _) => {
-            // RFC 5958: the value is 1 with a public key, and 0 without.
+            // RFC 5958 requires version 1 if a public key is present, and version 0 otherwise.
             let message = "version does not match the presence of a public key";
             parsed.irregularities.push(DerError::new(version.offset, message));
         }
@@ -221,6 +226,7 @@ fn parse_pkcs1(format: &'static str, key: &DerValue<'_>) -> Result<PrivateKey, D
         return Err(DerError::new(version.offset, "unknown PKCS#1 version"));
     }
     fields.expect_end("RSA key")?;
+    // The first two numbers are the public key.
     let [modulus, exponent, ..] = numbers;
     let public_key = PublicKey::Rsa { modulus: modulus.to_vec(), exponent: exponent.to_vec() };
     let is_too_large = numbers.iter().any(|number| number.len() > MAX_RSA_BITS / 8);
@@ -335,9 +341,10 @@ fn parse_ed25519(content: &[u8], stated: Option<&DerValue<'_>>) -> Result<Privat
     let public_key = ed25519_dalek::SigningKey::from_bytes(&seed).verifying_key().to_bytes().to_vec();
     let mut parsed = PrivateKey::new("PKCS#8", PublicHalf::Derived(PublicKey::Ed25519(public_key.clone())));
     if let Some(stated) = stated
+        // The stated key is a bit string, whose first byte counts its unused bits.
         && stated.content.split_first() != Some((&0, public_key.as_slice()))
     {
-        // The stated public key follows the private key.
+        // The offset is relative to `content`, which the stated public key follows.
         let error = DerError::new(content.len(), "stated public key does not match the private key");
         parsed.inconsistencies.push(error);
     }
@@ -346,27 +353,8 @@ fn parse_ed25519(content: &[u8], stated: Option<&DerValue<'_>>) -> Result<Privat
 
 /// Parses an OpenSSH key (see PROTOCOL.key in OpenSSH). Its cipher and key type are readable even if it is encrypted.
 pub(super) fn parse_openssh(content: &[u8]) -> Result<PrivateKey, DerError> {
-    fn read_string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
-        let (length, after) = rest.split_first_chunk::<4>()?;
-        let (value, after) = after.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)?;
-        *rest = after;
-        Some(value)
-    }
-    let parse = || {
-        let mut rest = content.strip_prefix(b"openssh-key-v1\0")?;
-        let cipher = read_string(&mut rest)?;
-        let _derivation = read_string(&mut rest)?;
-        let _derivation_options = read_string(&mut rest)?;
-        let (_number_of_keys, mut rest) = rest.split_first_chunk::<4>()?;
-        let mut public_key = read_string(&mut rest)?;
-        let private_part = read_string(&mut rest)?;
-        let key_type = read_string(&mut public_key)?;
-        // The private part starts with two check numbers of four bytes each, and is padded to a multiple of eight.
-        let is_intact = rest.is_empty() && private_part.len() >= 8 && private_part.len().is_multiple_of(8);
-        is_intact.then_some((cipher, key_type, private_part))
-    };
-    let (cipher, key_type, private_part) =
-        parse().ok_or_else(|| DerError::new(0, "OpenSSH key is truncated or damaged"))?;
+    let OpensshKey { cipher, key_type, private_part } =
+        OpensshKey::parse(content).ok_or_else(|| DerError::new(0, "OpenSSH key is truncated or damaged"))?;
     let unavailable = PublicHalf::Unavailable("OpenSSH keys are not supported".into());
     let mut parsed = PrivateKey::new("OpenSSH", unavailable);
     parsed.algorithm = Some(escaped_short(key_type));
@@ -376,4 +364,36 @@ pub(super) fn parse_openssh(content: &[u8]) -> Result<PrivateKey, DerError> {
         parsed.inconsistencies.push(DerError::new(0, "check numbers of the OpenSSH key differ"));
     }
     Ok(parsed)
+}
+
+/// The fields of an OpenSSH key that can be checked.
+struct OpensshKey<'a> {
+    cipher: &'a [u8],
+    key_type: &'a [u8],
+    /// Begins with two equal *check numbers* of four bytes each, and is padded to a multiple of eight bytes.
+    private_part: &'a [u8],
+}
+
+impl<'a> OpensshKey<'a> {
+    fn parse(content: &'a [u8]) -> Option<Self> {
+        let mut rest = content.strip_prefix(b"openssh-key-v1\0")?;
+        let cipher = read_ssh_string(&mut rest)?;
+        let _derivation = read_ssh_string(&mut rest)?;
+        let _derivation_options = read_ssh_string(&mut rest)?;
+        let (_number_of_keys, mut rest) = rest.split_first_chunk::<4>()?;
+        let mut public_key = read_ssh_string(&mut rest)?;
+        let private_part = read_ssh_string(&mut rest)?;
+        let key_type = read_ssh_string(&mut public_key)?;
+
+        let is_intact = rest.is_empty() && private_part.len() >= 8 && private_part.len().is_multiple_of(8);
+        is_intact.then_some(Self { cipher, key_type, private_part })
+    }
+}
+
+/// Removes a four-byte length and that many bytes from the start of `rest`, and returns those bytes.
+fn read_ssh_string<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let (length, after) = rest.split_first_chunk::<4>()?;
+    let (value, after) = after.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)?;
+    *rest = after;
+    Some(value)
 }

@@ -1,4 +1,7 @@
 //! The probe `private-key` checks a file with a private key, in PEM or DER.
+//!
+//! DER is the binary encoding of a key. A PEM block holds the same bytes in base64, under a *label* such as `EC PRIVATE
+//! KEY` that announces their format. The probe keeps only the *public half* of the key, its public key.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{escaped_short, hex};
@@ -46,7 +49,20 @@ const MAX_HEADER_FACTS: usize = 16;
 #[derive(Default)]
 struct KeyChecker {
     result: ProbeResult,
-    keys: u64,
+    key_count: u64,
+}
+
+/// A key together with what is known about its PEM label.
+struct ParsedKey {
+    key: PrivateKey,
+    /// The message to report if the label announces another format than the key has.
+    label_problem: Option<&'static str>,
+}
+
+impl From<PrivateKey> for ParsedKey {
+    fn from(key: PrivateKey) -> Self {
+        Self { key, label_problem: None }
+    }
 }
 
 impl KeyChecker {
@@ -58,12 +74,12 @@ impl KeyChecker {
         } else if content_type::is_der(content) {
             self.read_der(content);
         } else {
-            self.report_none(content_type::describe_other(content));
+            self.report_no_key(content_type::describe_other(content));
         }
-        if self.keys > 1 {
-            let message = format!("{} private keys in one file: programs use the first or the last", self.keys);
+        if self.key_count > 1 {
+            let message = format!("{} private keys in one file: programs use the first or the last", self.key_count);
             self.result.add_fault(&code::KEY_SEVERAL, None, message);
-            self.result.add_fact("keys", self.keys.to_string());
+            self.result.add_fact("keys", self.key_count.to_string());
         }
     }
 
@@ -73,7 +89,7 @@ impl KeyChecker {
         for item in PemReader::new(content) {
             match item {
                 PemItem::Block(block) if content_type::is_private_key_label(block.label) => {
-                    if self.keys >= MAX_KEYS {
+                    if self.key_count >= MAX_KEYS {
                         let message = format!("more than {MAX_KEYS} private keys in one file; the rest is not checked");
                         return self.add_fault(&code::LIMIT_REACHED, block.offset, message);
                     }
@@ -91,9 +107,9 @@ impl KeyChecker {
                 PemItem::Irregular(offset, message) => self.add_fault(&code::KEY_IRREGULAR, offset, message),
             }
         }
-        if self.keys == 0 && !has_damage {
+        if self.key_count == 0 && !has_damage {
             let found = if others.is_empty() { content_type::describe_other(content) } else { &others.join(", ") };
-            self.report_none(found);
+            self.report_no_key(found);
         }
     }
 
@@ -102,29 +118,29 @@ impl KeyChecker {
         if let Err(error) = DerReader::new(content).expect(SEQUENCE, "private key") {
             self.add_fault(&code::KEY_DAMAGED, error.offset, error.message);
         } else if content_type.is_private_key() {
-            let key = PrivateKey::parse(content_type, content).map(|key| (key, None));
+            let key = PrivateKey::parse(content_type, content).map(ParsedKey::from);
             self.check_key(key, "DER", &[], 0, &|offset| offset);
         } else {
-            self.report_none(&format!("{} in DER", content_type.name()));
+            self.report_no_key(&format!("{} in DER", content_type.name()));
         }
     }
 
-    fn report_none(&mut self, found: &str) {
+    fn report_no_key(&mut self, found: &str) {
         self.result.add_fault(&code::KEY_NONE, None, format!("no private key; the file contains {found}"));
     }
 
-    /// Checks a parsed key, or reports why it could not be parsed. `file_offset` maps offsets in the DER to the file.
-    /// `parsed` is the result of [`parse_block`].
+    /// Checks a parsed key, or reports why it could not be parsed. `offset` is the position of the key in the file, and
+    /// `file_offset` converts an offset within the key's DER to a position in the file.
     fn check_key(
         &mut self,
-        parsed: Result<(PrivateKey, Option<&'static str>), DerError>,
+        parsed: Result<ParsedKey, DerError>,
         encoding: &'static str,
         headers: &[(&str, &str)],
         offset: usize,
         file_offset: &dyn Fn(usize) -> usize,
     ) {
-        self.keys = self.keys.saturating_add(1);
-        let (key, label_problem) = match parsed {
+        self.key_count = self.key_count.saturating_add(1);
+        let ParsedKey { key, label_problem } = match parsed {
             Ok(parsed) => parsed,
             Err(error) => return self.add_fault(&code::KEY_DAMAGED, file_offset(error.offset), error.message),
         };
@@ -154,7 +170,7 @@ impl KeyChecker {
         {
             self.add_fault(&code::KEY_WEAK, offset, weakness);
         }
-        if self.keys == 1 {
+        if self.key_count == 1 {
             self.report_first(key, encoding, headers);
         }
     }
@@ -190,13 +206,13 @@ impl KeyChecker {
 }
 
 /// Parses the key in a PEM block, and describes what is wrong with its label, if anything.
-fn parse_block(block: &PemBlock<'_>) -> Result<(PrivateKey, Option<&'static str>), DerError> {
+fn parse_block(block: &PemBlock<'_>) -> Result<ParsedKey, DerError> {
     if block.label == "OPENSSH PRIVATE KEY" {
-        return parse_openssh(&block.der).map(|key| (key, None));
+        return parse_openssh(&block.der).map(ParsedKey::from);
     }
     let header = |name: &str| block.headers.iter().find(|(known, _)| *known == name).map(|(_, value)| *value);
     if header("Proc-Type").is_some_and(|value| value.contains("ENCRYPTED")) {
-        return parse_legacy_encrypted(block, header("DEK-Info")).map(|key| (key, None));
+        return parse_legacy_encrypted(block, header("DEK-Info")).map(ParsedKey::from);
     }
     let expected = match block.label {
         "RSA PRIVATE KEY" => ContentType::Pkcs1,
@@ -206,17 +222,18 @@ fn parse_block(block: &PemBlock<'_>) -> Result<(PrivateKey, Option<&'static str>
         _ => ContentType::Pkcs8,
     };
     match ContentType::detect(&block.der) {
-        actual if actual == expected => PrivateKey::parse(expected, &block.der).map(|key| (key, None)),
+        actual if actual == expected => PrivateKey::parse(expected, &block.der).map(ParsedKey::from),
         actual if actual.is_private_key() => {
             let problem = "label does not match the key's format: OpenSSL does not read the key";
-            PrivateKey::parse(actual, &block.der).map(|key| (key, Some(problem)))
+            PrivateKey::parse(actual, &block.der).map(|key| ParsedKey { key, label_problem: Some(problem) })
         }
-        ContentType::Unknown => PrivateKey::parse(expected, &block.der).map(|key| (key, None)),
+        ContentType::Unknown => PrivateKey::parse(expected, &block.der).map(ParsedKey::from),
         other => Err(DerError::new(0, format!("block labelled as a private key contains {}", other.name()))),
     }
 }
 
-/// Parses a key that is encrypted as in RFC 1421, the scheme that OpenSSL used before PKCS#8.
+/// Parses a key that is encrypted as in RFC 1421, the scheme that OpenSSL used before PKCS#8. `dek_info` is the header
+/// that holds the cipher and the initialization vector (IV) in hexadecimal, separated by a comma.
 fn parse_legacy_encrypted(block: &PemBlock<'_>, dek_info: Option<&str>) -> Result<PrivateKey, DerError> {
     let dek_info = dek_info.ok_or_else(|| DerError::new(0, "encrypted key without a DEK-Info header"))?;
     let (cipher, iv) = dek_info.split_once(',').unwrap_or((dek_info, ""));

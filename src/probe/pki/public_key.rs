@@ -1,5 +1,9 @@
 //! Parses public keys (SubjectPublicKeyInfo in RFC 5280, 5480, 8017 and 8410), and normalizes them so that different
 //! encodings of one key compare equal.
+//!
+//! Keys are stored in the binary encoding DER, and name their algorithm by an object identifier (OID). An
+//! elliptic-curve key is a point. Its *compressed* encoding omits one coordinate, so points are always converted to the
+//! uncompressed one.
 
 use const_oid::ObjectIdentifier as Oid;
 use sha2::{Digest as _, Sha256};
@@ -182,10 +186,11 @@ impl PublicKey {
             Self::Rsa { modulus, .. } if bit_length(modulus) < 2048 => {
                 Some(format!("RSA key of {} bits, at least 2048 required", bit_length(modulus)))
             }
-            Self::Rsa { exponent, .. } if matches!(exponent.as_slice(), [] | [1]) || is_even(exponent) => {
+            Self::Rsa { exponent, .. } if is_insecure_exponent(exponent) => {
                 Some("RSA key with an insecure public exponent".into())
             }
             Self::Unsupported { algorithm, .. } => {
+                // Apart from DSA keys, only keys on elliptic curves have a known size.
                 let min_bits = if Oid::from_bytes(algorithm) == Ok(oid::DSA) { 2048 } else { 224 };
                 let bits = self.bits().filter(|bits| *bits < min_bits)?;
                 Some(format!("{} key of {bits} bits, at least {min_bits} required", self.algorithm()))
@@ -276,6 +281,8 @@ fn bit_length(number: &[u8]) -> usize {
     number.len().saturating_mul(8).saturating_sub(leading)
 }
 
-fn is_even(number: &[u8]) -> bool {
-    number.last().is_some_and(|byte| byte & 1 == 0)
+/// Whether the public exponent of an RSA key is 0, 1 or even. It is big-endian, and 0 has no bytes.
+fn is_insecure_exponent(exponent: &[u8]) -> bool {
+    let is_even = exponent.last().is_some_and(|byte| byte & 1 == 0);
+    matches!(exponent, [] | [1]) || is_even
 }

@@ -23,9 +23,10 @@ pub(super) fn check(numbers: &[&[u8]; 8]) -> Result<(), &'static str> {
     }
     let (p_minus_1, q_minus_1) = (Zeroizing::new(&*p - &one), Zeroizing::new(&*q - &one));
     let ed = Zeroizing::new(&*e * &*d);
-    // `e * d` must be congruent to 1 modulo `p - 1` and `q - 1`. The 1 is reduced as well, because every remainder is 0
-    // if a prime is 2.
-    if &*ed % &*p_minus_1 != &one % &*p_minus_1 || &*ed % &*q_minus_1 != &one % &*q_minus_1 {
+    // `e * d` must be congruent to 1 modulo `p - 1` and `q - 1`. If a prime is 2, that modulus is 1 and every remainder
+    // is 0. So the remainder is compared with `1 % modulus` instead of 1.
+    let is_inverse_modulo = |modulus: &BigUint| &*ed % modulus == &one % modulus;
+    if !is_inverse_modulo(&p_minus_1) || !is_inverse_modulo(&q_minus_1) {
         return Err("private exponent of the RSA key does not match the public exponent");
     }
     if *dp != &*d % &*p_minus_1 || *dq != &*d % &*q_minus_1 {

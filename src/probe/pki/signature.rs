@@ -1,4 +1,7 @@
 //! Verifies the signatures on certificates: RSA (PKCS#1 v1.5 and PSS), ECDSA on the NIST curves, and Ed25519.
+//!
+//! PKCS#1 v1.5 and PSS are the two ways in which RSA pads a digest before signing it. A certificate names its algorithm
+//! by an object identifier (OID), which can be followed by parameters.
 
 use const_oid::ObjectIdentifier as Oid;
 use p256::ecdsa::signature::hazmat::PrehashVerifier as _;
@@ -82,7 +85,8 @@ impl HashFunction {
         }
     }
 
-    /// PKCS#1 v1.5 padding with the DigestInfo prefix of RFC 8017, 9.2, note 1.
+    /// Returns the PKCS#1 v1.5 padding for this hash function. It puts a prefix before the digest that names the
+    /// function (RFC 8017, 9.2, note 1).
     fn pkcs1_padding(self) -> rsa::Pkcs1v15Sign {
         let (oid, digest_bytes) = self.oid_and_digest_bytes();
         let oid = oid.as_bytes();
@@ -95,6 +99,7 @@ impl HashFunction {
         rsa::Pkcs1v15Sign { hash_len: Some(usize::from(digest_bytes)), prefix }
     }
 
+    /// Returns the PSS padding for this hash function, or `None` if the combination is not supported.
     fn pss_padding(self, salt_bytes: usize) -> Option<rsa::Pss> {
         Some(match self {
             Self::Sha1 | Self::Sha224 => return None,
@@ -190,7 +195,9 @@ impl SignatureAlgorithm {
     }
 }
 
-/// Parses RSASSA-PSS-params (RFC 8017, A.2.3).
+/// Parses the parameters of PSS (RFC 8017, A.2.3): a hash function for the message, another for the *mask* that
+/// randomizes the padding, the length of the salt, and a trailer field. Only the usual form is supported, which has the
+/// same hash function twice and no trailer.
 fn parse_pss(parameters: &DerValue<'_>) -> Result<SignatureAlgorithm, DerError> {
     if parameters.tag != SEQUENCE {
         return Err(DerError::new(parameters.offset, "RSASSA-PSS parameters are not a sequence"));
@@ -255,6 +262,8 @@ fn verify_rsa(
     }
 }
 
+/// Returns whether the signature is valid, or `None` if the key or the signature is malformed. The three functions
+/// below do the same for other kinds of key.
 fn verify_p256(point: &[u8], digest: &[u8], signature: &[u8]) -> Option<bool> {
     let key = p256::ecdsa::VerifyingKey::from_sec1_bytes(point).ok()?;
     Some(key.verify_prehash(digest, &p256::ecdsa::Signature::from_der(signature).ok()?).is_ok())

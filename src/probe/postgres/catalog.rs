@@ -3,6 +3,9 @@
 //!
 //! These tables have no fixed file names, because `VACUUM FULL` moves them to new files. So rows are collected from
 //! every file that looks like one of them, and `pg_filenode.map` later says which files are the real ones.
+//!
+//! A table file consists of pages. A page lists its rows by *line pointers*, which hold the offset and length of each.
+//! A *tablespace* is a directory for tables outside the server's data directory.
 
 use veritar_core::{bytes_at, le_u16, to_usize};
 
@@ -34,17 +37,17 @@ pub struct CatalogRow {
 /// Collects the rows of a file that may be `pg_database` or `pg_class`.
 pub(super) struct CatalogReader {
     columns: std::ops::RangeInclusive<u16>,
-    read: fn(&[u8]) -> Option<CatalogRow>,
+    parse_row: fn(&[u8]) -> Option<CatalogRow>,
     pub(super) rows: Vec<CatalogRow>,
 }
 
 impl CatalogReader {
-    /// `directory` is the name of the file's directory. `pg_database` is in `global`, and `pg_class` is everywhere
-    /// else.
+    /// Creates a reader for a file in the directory with this name. It looks for `pg_database` in `global`, and for
+    /// `pg_class` everywhere else.
     pub(super) fn in_directory(directory: &[u8]) -> Self {
         match directory {
-            b"global" => Self { columns: DATABASE_COLUMNS, read: database, rows: Vec::new() },
-            _ => Self { columns: TABLE_COLUMNS, read: table, rows: Vec::new() },
+            b"global" => Self { columns: DATABASE_COLUMNS, parse_row: parse_database_row, rows: Vec::new() },
+            _ => Self { columns: TABLE_COLUMNS, parse_row: parse_table_row, rows: Vec::new() },
         }
     }
 
@@ -59,7 +62,7 @@ impl CatalogReader {
             match row(page, u32::from_le_bytes(*pointer)) {
                 // The page belongs to another table, as nearly all pages do.
                 Some((columns, _)) if !self.columns.contains(&columns) => return,
-                Some((_, Some(values))) => self.rows.extend((self.read)(values)),
+                Some((_, Some(values))) => self.rows.extend((self.parse_row)(values)),
                 _ => {}
             }
         }
@@ -72,11 +75,12 @@ impl CatalogReader {
 /// The values are `None` if the row was updated or deleted, or if its transaction is not known to be committed.
 fn row(page: &[u8], pointer: u32) -> Option<(u16, Option<&[u8]>)> {
     const IN_USE: u32 = 1;
-    const COLUMNS: u16 = 0x07ff;
+    const COLUMN_COUNT_MASK: u16 = 0x07ff;
     const CREATOR_COMMITTED: u16 = 0x0100;
     const NOT_DELETED: u16 = 0x0800;
-    /// Before PostgreSQL 12, the OID was not a column, but was stored just before the first column.
-    const HIDDEN_NUMBER: u16 = 0x0008;
+    /// Before PostgreSQL 12, the OID was not a column, but was stored just before the first column. Including these
+    /// four bytes in the values gives the same layout as in later versions.
+    const HAS_HIDDEN_OID: u16 = 0x0008;
     /// The offsets of `t_infomask2`, `t_infomask` and `t_hoff` in the row header.
     const COLUMNS_AT: usize = 18;
     const FLAGS_AT: usize = 20;
@@ -91,9 +95,9 @@ fn row(page: &[u8], pointer: u32) -> Option<(u16, Option<&[u8]>)> {
     }
 
     let row = page.get(offset..)?.get(..length)?;
-    let columns = u16::from_le_bytes(bytes_at(row, COLUMNS_AT)?) & COLUMNS;
+    let columns = u16::from_le_bytes(bytes_at(row, COLUMNS_AT)?) & COLUMN_COUNT_MASK;
     let flags = u16::from_le_bytes(bytes_at(row, FLAGS_AT)?);
-    let hidden_bytes = if flags & HIDDEN_NUMBER == 0 { 0 } else { 4 };
+    let hidden_bytes = if flags & HAS_HIDDEN_OID == 0 { 0 } else { 4 };
     let values_start = usize::from(*row.get(HEADER_LENGTH_AT)?).checked_sub(hidden_bytes)?;
 
     let is_valid = flags & CREATOR_COMMITTED != 0 && flags & NOT_DELETED != 0;
@@ -105,11 +109,11 @@ fn row(page: &[u8], pointer: u32) -> Option<(u16, Option<&[u8]>)> {
 /// database may already be gone.
 const HALF_DELETED: i32 = -2;
 /// The offset of the connection limit in a row: 80 since PostgreSQL 15, and 208 before.
-const CONNECTION_LIMITS: [usize; 2] = [80, 208];
+const CONNECTION_LIMIT_AT: [usize; 2] = [80, 208];
 
 /// Parses a row of `pg_database`. Returns `None` for a database that is being dropped.
-fn database(values: &[u8]) -> Option<CatalogRow> {
-    let limits = CONNECTION_LIMITS.into_iter().filter_map(|at| bytes_at(values, at));
+fn parse_database_row(values: &[u8]) -> Option<CatalogRow> {
+    let limits = CONNECTION_LIMIT_AT.into_iter().filter_map(|at| bytes_at(values, at));
     let is_half_deleted = limits.map(i32::from_le_bytes).any(|limit| limit == HALF_DELETED);
     if is_half_deleted { None } else { oid_and_name(values) }
 }
@@ -123,15 +127,16 @@ fn oid_and_name(values: &[u8]) -> Option<CatalogRow> {
 }
 
 /// Parses a row of `pg_class`. Returns `None` unless the row describes an object that must have a file.
-fn table(values: &[u8]) -> Option<CatalogRow> {
+fn parse_table_row(values: &[u8]) -> Option<CatalogRow> {
     /// The offset of `relfilenode`, which is followed by `reltablespace` and `relpages`.
-    const FILE: usize = 88;
+    const FILE_NUMBER_AT: usize = 88;
     /// The possible offsets of four one-byte columns: `relhasindex`, `relisshared`, `relpersistence` and `relkind`.
     /// They come four bytes later in PostgreSQL 18.
-    const KINDS: [usize; 2] = [112, 116];
+    const KIND_COLUMNS_AT: [usize; 2] = [112, 116];
 
-    let [file, space, pages] = *values.get(FILE..)?.as_chunks::<4>().0.first_chunk()?;
-    let kind = KINDS.into_iter().find_map(|at| match bytes_at(values, at)? {
+    let [file, space, pages] = *values.get(FILE_NUMBER_AT..)?.as_chunks::<4>().0.first_chunk()?;
+    // The version is unknown here, so the right offset is the one with plausible values.
+    let kind = KIND_COLUMNS_AT.into_iter().find_map(|at| match bytes_at(values, at)? {
         [0 | 1, 0, persistence @ (b'p' | b'u' | b't'), kind] => Some((persistence, kind)),
         _ => None,
     });

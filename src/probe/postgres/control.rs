@@ -1,5 +1,9 @@
 //! The probe `postgres-control` checks `global/pg_control` (`src/include/catalog/pg_control.h`). This file records
 //! whether the server was stopped, and where in the WAL its last checkpoint is.
+//!
+//! The WAL (write-ahead log) records every change, and is stored in files called segments. A *checkpoint* is a record
+//! that tells a starting server from where it must replay the WAL. A *standby* is a server that continuously replays
+//! the WAL of a primary server. A *timeline* numbers one branch of the WAL's history.
 
 use veritar_core::{bytes_at, code};
 
@@ -27,12 +31,12 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
 };
 
 /// The offset of the server's state, which follows the system identifier and two version numbers.
-const STATE: usize = 16;
+const STATE_AT: usize = 16;
 /// The offset of the WAL position of the last checkpoint.
-const CHECKPOINT: usize = 32;
-/// The offset of the WAL position at which replay starts. This field and the next belong to a copy of the checkpoint.
-const REDO: usize = 40;
-const TIMELINE: usize = 48;
+const CHECKPOINT_AT: usize = 32;
+/// The offset of the WAL position at which replay starts.
+const REDO_AT: usize = 40;
+const TIMELINE_AT: usize = 48;
 /// Every server writes this number to record its floating-point format.
 ///
 /// The number serves as an anchor for finding other fields. Its offset depends on the version (200 in PostgreSQL 11,
@@ -53,7 +57,7 @@ const SHUT_DOWN_STANDBY: u32 = 2;
 
 /// The offsets at which the CRC-32C is searched, because its position depends on the version. It is at 288 in
 /// PostgreSQL 13 to 17. The checksum covers all bytes before itself.
-const CHECKSUMS: std::ops::RangeInclusive<usize> = 200..=400;
+const CHECKSUM_AT: std::ops::RangeInclusive<usize> = 200..=400;
 
 fn check(path: &[u8], bytes: &[u8], result: &mut ProbeResult) {
     match ControlFile::parse(bytes) {
@@ -84,7 +88,7 @@ impl ControlFile {
 
     /// Returns `None` if no checksum matches. The file has the byte order of the server, which the checksum reveals.
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
-        let is_little_endian = CHECKSUMS.step_by(4).find_map(|end| {
+        let is_little_endian = CHECKSUM_AT.step_by(4).find_map(|end| {
             let (checksum, stored) = (crc32c::checksum(bytes.get(..end)?), bytes_at(bytes, end)?);
             let is_little_endian = stored == checksum.to_le_bytes();
             (is_little_endian || stored == checksum.to_be_bytes()).then_some(is_little_endian)
@@ -99,16 +103,18 @@ impl ControlFile {
             Some(if is_little_endian { u64::from_le_bytes(bytes) } else { u64::from_be_bytes(bytes) })
         };
 
-        let is_standby = read_u32(STATE)? == SHUT_DOWN_STANDBY;
-        let is_stopped = is_standby || read_u32(STATE)? == SHUT_DOWN;
+        let is_standby = read_u32(STATE_AT)? == SHUT_DOWN_STANDBY;
+        let is_stopped = is_standby || read_u32(STATE_AT)? == SHUT_DOWN;
         let anchor = FLOAT_FORMAT_AT.step_by(8).find(|at| read_u64(*at) == Some(FLOAT_FORMAT.to_bits()));
         let after_anchor = |bytes: usize| read_u32(anchor?.saturating_add(bytes));
 
         let wal = || {
-            let (start, timeline) = (read_u64(REDO)?, read_u32(TIMELINE)?);
+            let (start, timeline) = (read_u64(REDO_AT)?, read_u32(TIMELINE_AT)?);
+            // The range must reach the checkpoint and, for a standby, the position at which it becomes consistent. That
+            // position is exclusive, so the last byte to replay comes just before it.
             let min_recovery = anchor?.saturating_sub(MIN_RECOVERY_BEFORE);
             let last_to_replay = if is_standby { read_u64(min_recovery)?.saturating_sub(1) } else { 0 };
-            let end = read_u64(CHECKPOINT)?.max(start).max(last_to_replay).saturating_add(1);
+            let end = read_u64(CHECKPOINT_AT)?.max(start).max(last_to_replay).saturating_add(1);
             let file = segment_name(timeline, start, after_anchor(SEGMENT_BYTES_AFTER)?);
             Some(StartWal { range: WalRange { timeline, start, end }, file })
         };

@@ -17,6 +17,7 @@ pub(crate) struct CopyRows {
     tabs: u64,
     /// The first bytes of the current line, to recognise [`END`].
     start: Vec<u8>,
+    /// Whether the check is over, because the last row or a wrong row has been read.
     is_ended: bool,
     wrong: Option<WrongRow>,
 }
@@ -45,14 +46,14 @@ impl CopyRows {
         }
         let mut start = 0;
         for end in memchr_iter(b'\n', bytes) {
-            self.add(bytes.get(start..end));
+            self.add_to_line(bytes.get(start..end));
             self.end_row();
             start = end.saturating_add(1);
         }
-        self.add(bytes.get(start..));
+        self.add_to_line(bytes.get(start..));
     }
 
-    fn add(&mut self, part: Option<&[u8]>) {
+    fn add_to_line(&mut self, part: Option<&[u8]>) {
         let part = part.unwrap_or_default();
         let missing = END.len().saturating_sub(self.start.len());
         self.start.extend_from_slice(part.get(..missing).unwrap_or(part));
@@ -64,7 +65,11 @@ impl CopyRows {
         let columns = std::mem::take(&mut self.tabs).saturating_add(1);
         self.is_ended |= self.start == END;
         self.start.clear();
-        if self.is_ended || std::mem::take(&mut self.is_statement) {
+        if self.is_ended {
+            return;
+        }
+        if self.is_statement {
+            self.is_statement = false;
             return;
         }
         self.rows = self.rows.saturating_add(1);

@@ -7,6 +7,9 @@
 //!
 //! The table of contents has an entry for each database object. For every entry with data, there must be a block at the
 //! stated offset, and that block must be complete and must decompress. pg_restore makes the same checks.
+//!
+//! A block holds either the rows of one table or *large objects*, which are binary values that PostgreSQL stores
+//! outside of tables. Its data is split into *chunks*, each of which starts with its length.
 
 use std::collections::BTreeMap;
 
@@ -69,6 +72,7 @@ enum State {
 /// A data block that the table of contents announces.
 struct ExpectedBlock {
     name: String,
+    /// The position of the block, or `None` if pg_dump could not fill it in.
     offset: Option<u64>,
 }
 
@@ -82,24 +86,26 @@ struct CustomDumpProbe {
     pending: Vec<u8>,
     /// Parsing is retried when `pending` has this length. The length doubles on each attempt, which keeps the total
     /// work linear.
-    needed: usize,
+    retry_at_bytes: usize,
     max_item_bytes: usize,
     max_blocks: u64,
     version: u8,
+    /// The width of the file offsets in the table of contents.
     offset_bytes: usize,
     /// The number of entries in the table of contents.
     entries: u32,
     blocks: u64,
     /// The blocks that have not been found yet, by the number of their entry.
-    missing: BTreeMap<u32, ExpectedBlock>,
+    missing_blocks: BTreeMap<u32, ExpectedBlock>,
     /// The name of the current block, for messages.
     block_name: String,
     block_offset: u64,
-    has_large_objects: bool,
+    is_in_large_objects: bool,
     decoder: RowsDecoder,
     rows: RowsProbe,
     /// Validates the rows, if the dump declares UTF-8 as its encoding.
     utf8: Option<Utf8Check>,
+    /// What a restore of the dump would create.
     restored: DumpObjects,
     result: ProbeResult,
     /// The line ends at the start of the dump, where the table of contents holds SQL statements.
@@ -117,7 +123,7 @@ impl Probe for CustomDumpProbe {
             self.pending.extend_from_slice(bytes.get(parsed..).unwrap_or_default());
         } else {
             self.pending.extend_from_slice(bytes);
-            if self.pending.len() >= self.needed {
+            if self.pending.len() >= self.retry_at_bytes {
                 self.parse_pending();
             }
         }
@@ -127,6 +133,7 @@ impl Probe for CustomDumpProbe {
         self.parse_pending();
         let line_ends = std::mem::take(&mut self.line_ends);
         let mut result = self.check_end();
+        // If converted line ends explain the damage, report that cause instead of its symptoms.
         if !result.faults().is_empty()
             && let Some(cause) = line_ends.diagnose_pairs()
         {
@@ -149,7 +156,7 @@ impl CustomDumpProbe {
             }
             State::AwaitingBlock if self.pending.is_empty() => {}
             // The dump ends within the first bytes of the second table of contents.
-            State::AwaitingBlock if self.missing.is_empty() && self.pending.first() == Some(&0) => {}
+            State::AwaitingBlock if self.missing_blocks.is_empty() && self.pending.first() == Some(&0) => {}
             _ => {
                 let message = format!("dump is truncated after {end} bytes, in {}", self.block_name);
                 self.result.add_fault(&code::POSTGRES_BLOCK, end, message);
@@ -157,8 +164,8 @@ impl CustomDumpProbe {
             }
         }
 
-        if let Some(data) = self.missing.values().next() {
-            let message = match self.missing.len() {
+        if let Some(data) = self.missing_blocks.values().next() {
+            let message = match self.missing_blocks.len() {
                 1 => format!("{} is missing", data.name),
                 count => format!("data of {count} entries is missing: the first is {}", data.name),
             };
@@ -201,7 +208,7 @@ impl CustomDumpProbe {
                     );
                     self.end_with(&code::PROBE_TOO_LARGE, message);
                 }
-                self.needed = rest.len().saturating_mul(2);
+                self.retry_at_bytes = rest.len().saturating_mul(2);
                 break;
             };
             parsed = parsed.saturating_add(length);
@@ -224,7 +231,7 @@ impl CustomDumpProbe {
                 Ok(0) if !self.decoder.is_complete() => {
                     self.end_with_block_fault(&format!("{} ends early", self.block_name))
                 }
-                Ok(0) if self.has_large_objects => self.state = State::AwaitingLargeObject,
+                Ok(0) if self.is_in_large_objects => self.state = State::AwaitingLargeObject,
                 Ok(0) => self.end_rows(),
                 Ok(length) => self.state = State::InChunk(length),
                 Err(_) => {
@@ -246,7 +253,7 @@ impl CustomDumpProbe {
         };
 
         let is_valid = self.decoder.read(bytes.get(..length)?, &mut |content| {
-            if self.has_large_objects {
+            if self.is_in_large_objects {
                 return;
             }
             self.rows.update(content);
@@ -291,7 +298,7 @@ impl CustomDumpProbe {
         let offset_state = fields.byte()?;
         let offset = fields.bytes(self.offset_bytes)?;
         if entry.has_data && offset_state != NO_DATA {
-            if to_u64(self.missing.len()) >= self.max_blocks {
+            if to_u64(self.missing_blocks.len()) >= self.max_blocks {
                 let limit = self.max_blocks;
                 let message = format!("more than {limit} tables (--limit references={limit})");
                 self.end_with(&code::LIMIT_REACHED, message);
@@ -302,7 +309,7 @@ impl CustomDumpProbe {
             let offset = offset.iter().rev().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
             let name = format!("{} {}", escaped_short(entry.kind), escaped_short(entry.tag));
             let data = ExpectedBlock { name, offset: (offset_state == OFFSET_SET).then_some(offset) };
-            self.missing.insert(u32::try_from(entry.number).ok()?, data);
+            self.missing_blocks.insert(u32::try_from(entry.number).ok()?, data);
         }
         self.state = match left.saturating_sub(1) {
             0 => State::AwaitingBlock,
@@ -311,13 +318,16 @@ impl CustomDumpProbe {
         Some(())
     }
 
+    /// Reads the type and the entry number at the start of a block, and compares them with the table of contents.
     fn read_block(&mut self, fields: &mut Fields<'_>) -> Option<()> {
         let kind = fields.byte()?;
         if !matches!(kind, ROWS_BLOCK | LARGE_OBJECTS_BLOCK) {
-            if self.missing.is_empty() && kind == 0 && fields.bytes(4)? == &self.entries.to_le_bytes()[..] {
+            // A table of contents begins with its number of entries, stored as the sign byte 0 and four more bytes.
+            let may_be_second_contents = self.missing_blocks.is_empty() && kind == 0;
+            if may_be_second_contents && fields.bytes(4)? == &self.entries.to_le_bytes()[..] {
                 // PostgreSQL 16 and later write the table of contents again if the output is redirected into a file.
                 self.state = State::InSecondContents;
-            } else if self.missing.is_empty() {
+            } else if self.missing_blocks.is_empty() {
                 self.result.push_fault(ContentFault {
                     code: &code::POSTGRES_BLOCK,
                     severity: Some(Severity::Warning),
@@ -332,7 +342,7 @@ impl CustomDumpProbe {
         }
 
         let number = fields.number()?;
-        let data = u32::try_from(number).ok().and_then(|number| self.missing.remove(&number));
+        let data = u32::try_from(number).ok().and_then(|number| self.missing_blocks.remove(&number));
         let Some(data) = data.filter(|data| data.offset.is_none_or(|offset| offset == self.offset)) else {
             self.end_with_block_fault(&format!("block {number} is not where the table of contents says"));
             return Some(());
@@ -341,12 +351,13 @@ impl CustomDumpProbe {
         self.block_name = data.name;
         self.block_offset = self.offset;
         self.blocks = self.blocks.saturating_add(1);
-        self.has_large_objects = kind == LARGE_OBJECTS_BLOCK;
-        self.state = if self.has_large_objects { State::AwaitingLargeObject } else { self.begin_chunks() };
+        self.is_in_large_objects = kind == LARGE_OBJECTS_BLOCK;
+        self.state = if self.is_in_large_objects { State::AwaitingLargeObject } else { self.begin_chunks() };
         Some(())
     }
 
-    /// Prepares for the chunks of the next table or large object, each of which is compressed separately.
+    /// Resets the decoder and the row checks for the next table or large object, because each is compressed separately.
+    /// Returns the next state.
     fn begin_chunks(&mut self) -> State {
         self.decoder.reset();
         self.rows = RowsProbe::default();

@@ -2,6 +2,11 @@
 //!
 //! A `backup_manifest` would reveal the same missing files, but many backups have none. These checks rely on the
 //! control file, the `backup_label` that marks a copy of a running server, and the WAL (write-ahead log).
+//!
+//! A starting server replays a range of the WAL, whose start is given by the label or else by the control file. A *WAL
+//! archive* is storage outside the backup from which the server can fetch missing WAL. A *standby* is a server that
+//! follows another one. A *tablespace* is a directory for tables outside the data directory. A *sibling* is another
+//! archive of the same backup, such as `pg_wal.tar` next to `base.tar`.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +20,7 @@ use crate::evidence::{Evidence, MemberEvidence};
 
 /// At most this many tablespaces are checked. No real server has as many.
 const MAX_TABLESPACES: usize = 1_000;
-/// The number of leading directories of a tablespace's path that may be absent from the archive.
+/// An archive may hold a tablespace under only the end of its path. At most this many such endings are tried.
 const MAX_PATH_PARTS: usize = 32;
 
 /// The file that lists tablespaces in other archives.
@@ -46,8 +51,8 @@ const REFUSED_MODE: u32 = 0o027;
 pub(crate) struct DataDirectories<'a> {
     directories: BTreeMap<&'a [u8], DataDirectory<'a>>,
     catalogs: Catalogs<'a>,
-    /// The WAL ranges that backup manifests require, or `None` if there is no list of files. These ranges are checked
-    /// together with their manifest, and not here.
+    /// The WAL ranges that backup manifests require, or `None` if the archive has no current manifest. These ranges are
+    /// checked together with their manifest, and not here.
     manifest_wal: Option<Vec<WalRange>>,
 }
 
@@ -59,6 +64,7 @@ struct DataDirectory<'a> {
     /// The member `tablespace_map`, and the number and path of each tablespace in it.
     tablespaces: Option<(&'a MemberEvidence, &'a [(u32, String)])>,
     has_wal_archive: bool,
+    /// Whether the settings name a file with client authentication rules, which replaces `pg_hba.conf`.
     has_hba_file: bool,
 }
 
@@ -85,13 +91,13 @@ struct Label<'a> {
 impl<'a> DataDirectories<'a> {
     pub(crate) fn new(sources: &'a [MemberEvidence]) -> Self {
         let mut found = Self { directories: BTreeMap::new(), catalogs: BTreeMap::new(), manifest_wal: None };
-        let mut lists = Vec::new();
+        let mut manifests = Vec::new();
         for source in sources {
             for evidence in &source.result.evidence {
                 let (directory, file) = match evidence {
                     Evidence::DataFile { directory, file } => (directory.as_slice(), &**file),
                     Evidence::Checksums(list) => {
-                        lists.push((list.complete_directory.as_deref().unwrap_or_default(), &list.wal_ranges));
+                        manifests.push((list.complete_directory.as_deref().unwrap_or_default(), &list.wal_ranges));
                         continue;
                     }
                     _ => continue,
@@ -107,9 +113,9 @@ impl<'a> DataDirectories<'a> {
         }
 
         // A manifest is outdated if a server has run in its directory since the backup was made.
-        lists.retain(|(directory, _)| !found.is_stopped(directory));
-        if !lists.is_empty() {
-            found.manifest_wal = Some(lists.iter().flat_map(|(_, ranges)| ranges.iter().copied()).collect());
+        manifests.retain(|(directory, _)| !found.is_stopped(directory));
+        if !manifests.is_empty() {
+            found.manifest_wal = Some(manifests.iter().flat_map(|(_, ranges)| ranges.iter().copied()).collect());
         }
         found
     }
@@ -157,15 +163,17 @@ impl<'a> DataDirectories<'a> {
             }
             let spaces = self.check_tablespaces(disk, archive, path, data, faults);
 
-            // The system tables can only be compared with a complete set of files that match each other.
+            // Comparing the system tables with the files would raise false alarms if members were skipped. The same
+            // goes for a standby, whose files only match each other after it has replayed the WAL.
             if archive.skipped() > 0 || control.is_standby {
                 continue;
             }
             let catalogs =
                 CatalogCheck { catalogs: &self.catalogs, disk, directory: path, source: control.source, spaces };
+            let is_backup_without_manifest = data.label.is_some() && self.manifest_wal.is_none();
             if data.is_stopped() {
                 catalogs.check(faults);
-            } else if data.label.is_some() && self.manifest_wal.is_none() && !data.has_sibling_tablespaces(archive) {
+            } else if is_backup_without_manifest && !data.has_sibling_tablespaces(archive) {
                 catalogs.check_backup(faults);
             }
         }
@@ -187,7 +195,11 @@ impl<'a> DataDirectories<'a> {
 
         // The backup of a primary server also needs the WAL up to the record that marks the end of the backup.
         let needs_end = data.label.is_some_and(|label| !label.is_of_standby);
-        if is_start_valid && needs_end && !disk.wal(path).iter().any(|segment| segment.ends_backup(wal.range.start)) {
+        if !is_start_valid || !needs_end {
+            return;
+        }
+        let has_end = disk.wal(path).iter().any(|segment| segment.ends_backup(wal.range.start));
+        if !has_end {
             let message = "the WAL ends before the end of the backup, and the server refuses to start without the \
                            rest; copy pg_wal again after pg_backup_stop";
             add_missing_wal(faults, source, message.to_owned(), has_wal_archive);
@@ -216,8 +228,8 @@ impl<'a> DataDirectories<'a> {
         let pg_tblspc = inside(path, "pg_tblspc");
         for (number, target) in tablespace_targets(disk, &pg_tblspc, map).into_iter().take(MAX_TABLESPACES) {
             if let Some(tables) = find_tablespace(disk, path, number, target) {
-                // If there is a map, `pg_tblspc/NUMBER` may only be the place where an inner archive is extracted.
-                // Without a map, it really is a directory instead of a link.
+                // The link is *dereferenced* if it was packed as the directory that it points to. With a map, a
+                // directory at `pg_tblspc/NUMBER` is normal: an inner archive with the tablespace is extracted there.
                 let is_dereferenced = map.is_empty() && tables.starts_with(&pg_tblspc);
                 if data.label.is_some() && is_dereferenced {
                     report_dereferenced_tablespace(number, source, faults);
@@ -242,6 +254,7 @@ impl<'a> DataDirectories<'a> {
         faults: &mut Faults,
     ) {
         let is_map_in_inner_archive = !map_source.path.ends_with(TABLESPACE_MAP.as_bytes());
+        // The answer is `None` if the other archives of the backup are unknown.
         match archive.has_sibling(&number.to_string()) {
             Some(true) => {}
             // The tablespace should be another inner archive.
@@ -316,6 +329,8 @@ impl<'a> DataDirectory<'a> {
         map.iter().any(|(number, _)| archive.has_sibling(&number.to_string()) == Some(true))
     }
 
+    /// Whether this is a copy of a stopped server. The control file only yields a WAL range for such a server, and a
+    /// label would mark a backup of a running one.
     fn is_stopped(&self) -> bool {
         self.label.is_none() && self.control.is_some_and(|control| control.wal.is_some())
     }

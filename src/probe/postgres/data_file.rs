@@ -1,5 +1,10 @@
 //! The probe `postgres-data-file` parses the small files in a data directory that determine what else a server needs to
 //! start, such as `backup_label` and `tablespace_map`.
+//!
+//! The WAL (write-ahead log) records every change, and a starting server replays part of it. `backup_label` marks a
+//! copy of a running server, and says where that part begins. A *standby* is a server that follows another one, a
+//! *tablespace* is a directory for tables outside the data directory, and an *OID* is the number that identifies an
+//! object.
 
 use veritar_core::{bytes_at, code, le_u32};
 
@@ -77,8 +82,8 @@ pub struct StartWal {
     pub file: String,
 }
 
-/// The files that [`read`] parses, relative to the data directory. `pg_filenode.map` is the exception: it is in
-/// `global` and in the directory of each database.
+/// The files that [`read`] parses, relative to the directory that they describe. That is the data directory, except for
+/// `pg_filenode.map`, which exists in `global` and in the directory of each database.
 const NAMES: [&str; 6] = [
     "global/pg_control",
     "backup_label",
@@ -147,6 +152,7 @@ fn label(text: &str) -> Option<DataFile> {
     let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name));
     let (start, file) = field("START WAL LOCATION: ")?.split_once(" (file ")?;
     let (start, file) = (parse_lsn(start)?, file.strip_suffix(')')?.to_owned());
+    // The name of a WAL file begins with its timeline, the branch of the WAL's history.
     let timeline = u32::from_str_radix(file.get(..8)?, 16).ok()?;
     let end = parse_lsn(field("CHECKPOINT LOCATION: ")?)?.max(start).saturating_add(1);
     let previous = field("INCREMENTAL FROM LSN: ").and_then(parse_lsn);
@@ -156,17 +162,18 @@ fn label(text: &str) -> Option<DataFile> {
 
 /// Parses a configuration file. If a setting occurs more than once, its last value applies.
 fn settings(text: &str) -> DataFile {
-    let value = |name: &str| {
-        let mut values = text.lines().filter_map(|line| {
-            let rest = line.trim_start().strip_prefix(name)?;
-            let value = rest.trim_start().strip_prefix('=').or_else(|| rest.strip_prefix([' ', '\t']))?;
-            Some(value.split('#').next().unwrap_or_default().trim().trim_matches('\'').to_ascii_lowercase())
-        });
-        values.next_back().unwrap_or_default()
-    };
+    let value = |name: &str| text.lines().rev().find_map(|line| setting_value(line, name)).unwrap_or_default();
     let has_wal_archive = ["on", "always", "true", "yes", "1"].contains(&value("archive_mode").as_str())
         || !value("restore_command").is_empty();
     DataFile::Settings { has_wal_archive, has_hba_file: !value("hba_file").is_empty() }
+}
+
+/// Returns the lower-case value if `line` sets `name`, as in `name = 'value' # comment`. The `=` is optional.
+fn setting_value(line: &str, name: &str) -> Option<String> {
+    let rest = line.trim_start().strip_prefix(name)?;
+    let value = rest.trim_start().strip_prefix('=').or_else(|| rest.strip_prefix([' ', '\t']))?;
+    let without_comment = value.split('#').next().unwrap_or_default();
+    Some(without_comment.trim().trim_matches('\'').to_ascii_lowercase())
 }
 
 /// Parses `pg_filenode.map` (`src/backend/utils/cache/relmapper.c`). Returns `None` if its checksum is wrong.
@@ -175,7 +182,7 @@ fn file_map(content: &[u8]) -> Option<Vec<(u32, u32)>> {
     const CHECKSUMS: [usize; 2] = [520, 504];
     let number = |at: usize| bytes_at(content, at).map(u32::from_le_bytes);
     let checksum = |end: usize| content.get(..end).map(crc32c::checksum);
-    // A file of an older version ends before the first of these offsets.
+    // Pair the computed with the stored checksum at each offset. An offset beyond the end of the file is skipped.
     let candidates = || CHECKSUMS.into_iter().filter_map(|end| checksum(end).zip(number(end)));
     if !candidates().any(|(computed, stored)| computed == stored) {
         // The map of a big-endian server is valid, but it is treated as empty.

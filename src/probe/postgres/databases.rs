@@ -3,6 +3,9 @@
 //! PostgreSQL identifies databases, tables and tablespaces by numbers (OIDs). A table is stored in
 //! `base/DATABASE/FILE`. The file number is in the table's row in `pg_class` or, for the core system tables, in
 //! `pg_filenode.map`.
+//!
+//! A *tablespace* is another directory that can take the place of `base`. The data directory links to it from
+//! `pg_tblspc/OID`. The system tables are also called *catalogs*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,8 +78,8 @@ impl<'a> CatalogCheck<'_, 'a> {
         directories.find(|directory| self.disk.has_prefix(&inside(directory, "")))
     }
 
-    /// Checks a backup of a running server that has no manifest. A missing database is not certain to be an error,
-    /// because it may have been created or dropped during the backup.
+    /// Checks a backup that was taken from a running server and has no manifest. A missing database is only reported as
+    /// undecided, because it may have been created or dropped during the backup.
     pub(super) fn check_backup(&self, faults: &mut Faults) {
         for CatalogRow { number, name, .. } in self.databases().filter(|row| self.directory_of(row.number).is_none()) {
             let name = escaped_short(name.as_bytes());
@@ -127,10 +130,12 @@ impl<'a> CatalogCheck<'_, 'a> {
     ) {
         let Some(catalog) = self.catalogs.get(database_directory) else { return };
         for table in catalog.rows(PG_CLASS) {
+            // The file number 0 means that the real number is in `pg_filenode.map`.
             let file = if table.number == 0 { catalog.mapped_file(table.table) } else { Some(table.number) };
             let Some(file) = file else { continue };
 
             let table_directory = match table.space {
+                // The table is in the same tablespace as its database.
                 0 => database_directory.to_vec(),
                 DEFAULT_SPACE => inside(self.directory, &format!("base/{database}")),
                 space => {
@@ -169,9 +174,9 @@ impl<'a> CatalogCheck<'_, 'a> {
         let sizes: Vec<u64> = files.filter_map(|found| found.file.size).collect();
         let bytes = sizes.iter().copied().fold(0, u64::saturating_add);
 
-        // The page count in `pg_class` is normally an estimate. Once VACUUM has run, the count is a lower bound.
-        // Emptying the table later does not change that, because the table then gets new files. VACUUM writes a
-        // visibility map (`FILE_vm`), which shows that it has run.
+        // The page count in `pg_class` is normally an estimate, so a smaller file proves nothing. After VACUUM has run,
+        // the files have at least that many pages. A table that is emptied later gets new files instead of shorter
+        // ones. VACUUM leaves a visibility map (`FILE_vm`) behind, so that file shows whether the count is reliable.
         let visibility_map_bytes = self.disk.file(&[file, b"_vm"].concat()).and_then(|map| map.file.size);
         let is_vacuumed = visibility_map_bytes.is_some_and(|bytes| bytes > 0);
         let has_too_few_pages = is_vacuumed && bytes / PAGE_BYTES < u64::from(table.pages);

@@ -33,12 +33,13 @@ impl<'b> DumpHeader<'b> {
         if major != 1 || !(10..=16).contains(&version) {
             return Some(Err(format!("version {major}.{version} is not supported")));
         }
-        if actual_format != format || number_bytes != 4 || offset_bytes > 8 {
+        let has_supported_widths = number_bytes == 4 && offset_bytes <= 8;
+        if actual_format != format || !has_supported_widths {
             return Some(Err("invalid header".to_owned()));
         }
 
-        // Before PostgreSQL 16 (format 1.15), this field was the gzip level. The levels 1 to 9 become 1 here. The
-        // default level, -1, is kept, and `RowsDecoder` also takes it for gzip.
+        // Since PostgreSQL 16 (format 1.15), this field names the algorithm. Before, it was the gzip level, so the
+        // levels 1 to 9 are mapped to 1, the number of gzip. The default level, -1, stays as it is.
         let compression = if version >= 15 { i64::from(fields.byte()?) } else { fields.number()?.min(1) };
 
         // The time of the dump has seven fields: second, minute, hour, day, month, year since 1900, and daylight saving
@@ -113,6 +114,8 @@ impl<'b> TocEntry<'b> {
         Some(Self { number, has_data, tag, kind, statement, schema })
     }
 
+    /// Records in `restored` what a restore of this entry creates. Rows, settings, comments and privileges are not
+    /// objects.
     pub(super) fn add_to(&self, restored: &mut DumpObjects) {
         match self.kind {
             b"TABLE" => restored.add_table(self.schema),

@@ -33,8 +33,9 @@ pub(crate) use toc::{KIND as TOC, LARGE_OBJECTS};
 pub(crate) use wal::{KIND as WAL, WalReader, WalSegment};
 pub(crate) use wal_range::check_wal;
 
-/// Returns the file name of the WAL segment that contains `position`. The name consists of the timeline, the number of
-/// the 4 GiB range, and the number of the segment within that range.
+/// Returns the file name of the WAL segment that contains `position`. The name consists of three numbers: the timeline
+/// (a branch of the WAL's history), the 4 GiB range that contains the position, and the segment within that range. With
+/// segments of 16 MiB, the position `0/3000028` of timeline 1 is in `000000010000000000000003`.
 fn segment_name(timeline: u32, position: u64, segment_bytes: u32) -> String {
     let number = position.checked_div(segment_bytes.into()).unwrap_or_default();
     let segments_per_range = (1_u64 << 32).checked_div(segment_bytes.into()).unwrap_or(1);

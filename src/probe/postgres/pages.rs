@@ -1,5 +1,7 @@
 //! The probe `postgres-pages` verifies the page checksums in the files of tables and indexes
 //! (`src/include/storage/checksum_impl.h`). It also collects the rows of system tables from these pages.
+//!
+//! The system tables list a server's databases and tables. Their rows later show which files a backup must have.
 
 use veritar_core::{base_name, bytes_at, code, parent_path, to_u64};
 
@@ -19,7 +21,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
             next_page: first_page(base_name(input.path)),
             catalog: CatalogReader::in_directory(base_name(&directory)),
             directory,
-            page: Vec::new(),
+            partial_page: Vec::new(),
             pages: 0,
             wrong_pages: 0,
             first_wrong_offset: None,
@@ -39,7 +41,7 @@ struct PagesProbe {
     directory: Vec<u8>,
     catalog: CatalogReader,
     /// The part of a page that has arrived.
-    page: Vec<u8>,
+    partial_page: Vec<u8>,
     pages: u64,
     wrong_pages: u64,
     first_wrong_offset: Option<u64>,
@@ -86,22 +88,23 @@ impl Probe for PagesProbe {
     fn update(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
         while !rest.is_empty() && self.next_page.is_some() {
-            if self.page.is_empty()
+            // A complete page is checked in place, without a copy.
+            if self.partial_page.is_empty()
                 && let Some((page, later)) = rest.split_at_checked(PAGE_BYTES)
             {
                 self.check(page);
                 rest = later;
                 continue;
             }
-            let missing = PAGE_BYTES.saturating_sub(self.page.len());
+            let missing = PAGE_BYTES.saturating_sub(self.partial_page.len());
             let (now, later) = rest.split_at_checked(missing).unwrap_or((rest, &[]));
-            self.page.extend_from_slice(now);
+            self.partial_page.extend_from_slice(now);
             rest = later;
-            if self.page.len() == PAGE_BYTES {
-                let page = std::mem::take(&mut self.page);
+            if self.partial_page.len() == PAGE_BYTES {
+                let page = std::mem::take(&mut self.partial_page);
                 self.check(&page);
-                self.page = page;
-                self.page.clear();
+                self.partial_page = page;
+                self.partial_page.clear();
             }
         }
     }

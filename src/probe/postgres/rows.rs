@@ -22,16 +22,20 @@ const INSERT_END: &[u8] = b";\n\n\n";
 /// The entire content of an empty table's file in a dump with `--inserts`.
 const NO_INSERTS: &[u8] = b"\n\n";
 
-/// For each file suffix, the largest size that the file of an empty table can have. Such a file contains [`COPY_END`]
-/// without its first byte, in compressed form.
+/// For each file suffix, the largest size that the file of an empty table can have. Such a file contains only the line
+/// `\.` and two empty lines, compressed as the suffix says.
 const EMPTY_FILES: [(&[u8], u64); 4] = [(b".dat", 5), (b".dat.gz", 25), (b".dat.zst", 14), (b".dat.lz4", 20)];
 
 /// Tells from the size of a table's data file whether the table has rows. Returns `None` if `name` is not the name of
 /// such a file.
 pub(crate) fn has_rows(name: &[u8], size: u64) -> Option<bool> {
     let digits = name.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let (_, empty) = EMPTY_FILES.iter().find(|(suffix, _)| digits > 0 && name.get(digits..) == Some(suffix))?;
-    Some(size > *empty)
+    if digits == 0 {
+        return None;
+    }
+    let suffix = name.get(digits..)?;
+    let (_, max_empty_bytes) = EMPTY_FILES.iter().find(|(known, _)| *known == suffix)?;
+    Some(size > *max_empty_bytes)
 }
 
 /// Counts the columns of the rows, and keeps the first and last bytes of the file to check that it is complete.
@@ -76,9 +80,10 @@ impl RowsProbe {
 
     /// The fault in the rows, if there is one. Call it after the last row.
     pub(super) fn problem(&self) -> Option<(&'static Code, String)> {
-        let is_complete = self.end == COPY_END
-            || self.start == NO_INSERTS
-            || (self.start == INSERT_START && self.end.ends_with(INSERT_END));
+        let is_complete_copy = self.end == COPY_END;
+        let has_complete_inserts = self.start == INSERT_START && self.end.ends_with(INSERT_END);
+        let is_empty_without_copy = self.start == NO_INSERTS;
+        let is_complete = is_complete_copy || has_complete_inserts || is_empty_without_copy;
         if !is_complete {
             return Some((&code::POSTGRES_ROWS, "rows are truncated: the line that ends them is missing".to_owned()));
         }

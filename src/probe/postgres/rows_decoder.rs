@@ -76,12 +76,12 @@ impl RowsDecoder {
                 Self::Plain | Self::Lz4(_) => return true,
                 Self::Zlib { is_complete: true, .. } => return input.is_empty(),
                 Self::Zlib { decoder, is_complete } => {
-                    let before = (decoder.total_in(), decoder.total_out());
+                    let (read_before, written_before) = (decoder.total_in(), decoder.total_out());
                     let Ok(status) = decoder.decompress(input, &mut output, FlushDecompress::None) else {
                         return false;
                     };
                     *is_complete = status == Status::StreamEnd;
-                    (decoder.total_in().saturating_sub(before.0), decoder.total_out().saturating_sub(before.1))
+                    (decoder.total_in().saturating_sub(read_before), decoder.total_out().saturating_sub(written_before))
                 }
                 Self::Zstd { decoder: None, .. } => return false,
                 Self::Zstd { decoder: Some(decoder), is_complete } => {
@@ -104,7 +104,8 @@ impl RowsDecoder {
     }
 }
 
-/// How far a block can refer back to the content before it.
+/// An lz4 stream has its own, smaller blocks, which the rest of this file is about. Each can refer back to this much of
+/// the earlier output.
 const WINDOW_BYTES: usize = 64 << 10;
 
 /// Decodes an lz4 frame (`doc/lz4_Frame_format.md` in lz4's repository). Checksums and dictionaries are not supported,
@@ -180,6 +181,7 @@ impl Lz4Frame {
         let Some(block) = bytes.get(4..end) else { return Some(Part::Incomplete) };
         self.is_ended = size == 0;
 
+        // Keep only the output that this block can refer to, and append the block's own output to it.
         let expired = self.content.len().saturating_sub(WINDOW_BYTES);
         self.content.drain(..expired);
         let history = self.content.len();

@@ -1,6 +1,9 @@
 //! The probe `postgres-toc` reads `toc.dat`, the table of contents of `pg_dump --format tar`
 //! (`src/bin/pg_dump/pg_backup_archiver.c`). It names the data file of each table, and the probe turns these names into
 //! a list of required files.
+//!
+//! *Large objects* are binary values that PostgreSQL stores outside of tables. Each has a number (OID) and its own file
+//! in the dump. A second probe reads the list of those files.
 
 use std::borrow::Cow;
 

@@ -6,6 +6,10 @@
 //!
 //! PostgreSQL reuses old segment files, so invalid data after the last record is normal. The probe therefore only
 //! reports how far a segment is valid. The backup's manifest or label says how far it must be valid.
+//!
+//! The write-ahead log (WAL) is a stream of records, which is stored in files of a fixed size, the *segments*. A
+//! *position* or *address* is an offset in that stream. A *timeline* numbers one branch of its history, and increases
+//! with each recovery.
 
 use veritar_core::{base_name, bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
 
@@ -79,6 +83,10 @@ pub struct WalSegment {
 }
 
 impl WalSegment {
+    fn has_valid_header(&self) -> bool {
+        self.bytes > 0
+    }
+
     /// Whether the backup that starts at the position `start` ends in this segment. An end-of-backup record that
     /// continues in the next segment is assumed to belong to that backup.
     pub(crate) fn ends_backup(&self, start: u64) -> bool {
@@ -92,6 +100,8 @@ pub(crate) struct WalReader {
     /// Whether all bytes so far were zero. The server creates such segments in advance.
     is_unused: bool,
     page: Vec<u8>,
+    /// The number of bytes to collect in `page`: first the size of the long header, and then the page size that it
+    /// states.
     page_bytes: usize,
     magic: u16,
     /// The timeline of the previous page.
@@ -136,7 +146,8 @@ impl WalReader {
             if self.page.len() < self.page_bytes {
                 return;
             }
-            if self.segment.bytes == 0 {
+            if !self.segment.has_valid_header() {
+                // The header is also the start of the first page, so its bytes stay in `page`.
                 if let Err(problem) = self.read_first_header() {
                     self.chain.end(0, problem);
                 }
@@ -156,7 +167,8 @@ impl WalReader {
         let page_bytes = le_u32(&self.page, 36);
 
         let is_big_endian = is_magic(header.magic.swap_bytes());
-        self.segment.is_unknown = is_big_endian || (!MAGICS.contains(&header.magic) && is_magic(header.magic));
+        let is_later_version = is_magic(header.magic) && !MAGICS.contains(&header.magic);
+        self.segment.is_unknown = is_big_endian || is_later_version;
         if is_big_endian {
             return Err("it is of a machine with another byte order, which is not supported".to_owned());
         }
@@ -191,19 +203,19 @@ impl WalReader {
 
         let Some(header) = PageHeader::parse(page) else { return };
         let is_first = position == self.segment.start;
+        let is_expected_page = header.magic == self.magic && header.address == position;
+        let has_long_header = header.flags & HAS_LONG_HEADER != 0;
+        let has_valid_flags = header.flags & !KNOWN_FLAGS == 0 && has_long_header == is_first;
         // The timeline never decreases from page to page, and the segment is named after its last timeline.
-        let is_valid = header.magic == self.magic
-            && header.address == position
-            && header.flags & !KNOWN_FLAGS == 0
-            && (header.flags & HAS_LONG_HEADER != 0) == is_first
-            && (self.timeline..=self.segment.timeline).contains(&header.timeline);
+        let has_valid_timeline = (self.timeline..=self.segment.timeline).contains(&header.timeline);
+        let is_valid = is_expected_page && has_valid_flags && has_valid_timeline;
         self.timeline = header.timeline;
         if !is_valid {
             return self.chain.end(position, format!("page at {} is invalid, or of older WAL", lsn(position)));
         }
 
         let header_bytes = if is_first { FIRST_HEADER_BYTES } else { PAGE_HEADER_BYTES };
-        let content = position.saturating_add(to_u64(header_bytes));
+        let content_position = position.saturating_add(to_u64(header_bytes));
         if header.flags & OVERWRITES_RECORD != 0 {
             self.chain.drop_record();
         }
@@ -213,14 +225,14 @@ impl WalReader {
         } else if !self.chain.continues_with(continued) {
             return self.chain.end(position, format!("record at {} is not continued", lsn(self.chain.valid_to())));
         }
-        self.chain.update(content, page.get(header_bytes..).unwrap_or_default());
+        self.chain.update(content_position, page.get(header_bytes..).unwrap_or_default());
     }
 
     /// Returns the summary of the segment.
     pub(crate) fn finish(self) -> WalSegment {
         let Self { mut segment, chain, position, .. } = self;
         let end = segment.start.saturating_add(segment.bytes);
-        let is_complete = position >= end && segment.bytes > 0;
+        let is_complete = position >= end && segment.has_valid_header();
         let result = chain.finish();
         segment.valid_to = match &result.problem {
             None if is_complete => end,
@@ -243,11 +255,11 @@ impl Probe for WalReader {
         let is_unused = self.is_unused && self.page.len() >= FIRST_HEADER_BYTES;
         let segment = Self::finish(*self);
         let mut result = ProbeResult::default();
-        if segment.is_unknown && segment.bytes == 0 {
+        if segment.is_unknown && !segment.has_valid_header() {
             result.add_fault(&code::POSTGRES_UNDECIDED, None, format!("WAL segment not checked: {}", segment.problem));
-        } else if segment.bytes == 0 && !is_unused {
+        } else if !segment.has_valid_header() && !is_unused {
             result.add_fault(&code::POSTGRES_WAL, None, format!("damaged WAL segment: {}", segment.problem));
-        } else if segment.bytes > 0 {
+        } else if segment.has_valid_header() {
             result.add_fact("start", lsn(segment.start));
             result.add_fact("valid-to", lsn(segment.valid_to));
         }

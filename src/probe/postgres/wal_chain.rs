@@ -3,6 +3,9 @@
 //! Each record's header has its length, the position of the previous record, and a CRC. A record can span pages and
 //! segments. Segments are read independently, so the two parts of such a record are kept as an [`OpenRecord`] and a
 //! [`RecordTail`], and are joined later.
+//!
+//! The WAL is PostgreSQL's write-ahead log, a *segment* is one of its files, and a *position* is an offset in the whole
+//! log.
 
 use veritar_core::{bytes_at, to_u64, to_usize};
 
@@ -36,9 +39,10 @@ pub(super) struct RecordChain {
     tail: RecordTail,
     record: OpenRecord,
     /// The position of the current record.
-    start: u64,
+    record_start: u64,
     /// The position of the previous record.
-    previous: Option<u64>,
+    previous_start: Option<u64>,
+    /// The start of the newest record, up to which the segment is known to be valid. It is 0 before the first record.
     valid_to: u64,
     problem: Option<String>,
     /// The content of a record that ends a backup.
@@ -71,9 +75,12 @@ pub(super) struct OpenRecord {
 /// The rest of a record that begins in an earlier segment. Its first bytes may belong to the header.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct RecordTail {
-    /// The first bytes of the tail, up to [`MAX_SPLIT_HEADER`].
+    /// The first bytes of the tail, up to [`MAX_SPLIT_HEADER`]. They are kept as they are, because only the previous
+    /// segment shows how many of them belong to the header.
     first: Vec<u8>,
+    /// The CRC of the bytes after `first`.
     crc: u32,
+    /// The length of the tail, including `first`.
     bytes: u64,
     /// The number of bytes of the record that follow in the next segment.
     pub(super) missing: u32,
@@ -124,7 +131,9 @@ impl OpenRecord {
         if tail.missing > 0 {
             return None;
         }
-        Some(tail.is_replaced || (self.missing() == 0 && self.has_valid_crc()))
+        // The server skips a record that was abandoned after a crash, so such a record need not be intact.
+        let is_intact = self.missing() == 0 && self.has_valid_crc();
+        Some(is_intact || tail.is_replaced)
     }
 
     fn has_valid_crc(&self) -> bool {
@@ -141,7 +150,8 @@ impl OpenRecord {
         self.xlog_type() == Some(XLOG_BACKUP_END)
     }
 
-    /// Returns the type of a record that manages the WAL itself. Such records have the resource manager ID 0.
+    /// Returns the type of a record that manages the WAL itself, or `None` for any other record. The header names the
+    /// responsible part of the server (its *resource manager*), which is 0 for the WAL.
     fn xlog_type(&self) -> Option<u8> {
         let [info, resource_manager] = bytes_at(&self.header, 16)?;
         (resource_manager == 0).then_some(info & 0xf0)
@@ -172,7 +182,7 @@ impl RecordChain {
     /// Forgets the current record, which a crash left incomplete.
     pub(super) fn drop_record(&mut self) {
         self.state = State::Between;
-        self.previous = None;
+        self.previous_start = None;
 
         // If no record has started in this segment yet, the abandoned record is the one from the previous segment.
         self.tail.is_replaced |= self.valid_to == 0;
@@ -213,7 +223,7 @@ impl RecordChain {
                     if padding == 0 {
                         self.state = State::Record;
                         self.record = OpenRecord::default();
-                        self.start = position;
+                        self.record_start = position;
                         self.valid_to = position;
                     }
                     usize::try_from(padding).unwrap_or_default().min(rest.len())
@@ -246,11 +256,14 @@ impl RecordChain {
             self.record.header.extend_from_slice(now);
             let total = self.record.total_bytes().unwrap_or_default();
             if to_usize(total) < HEADER_BYTES {
-                self.end(self.start, format!("no record at {}", lsn(self.start)));
+                self.end(self.record_start, format!("no record at {}", lsn(self.record_start)));
             } else if now.len() == missing_header {
                 let previous = self.record.previous();
-                if self.previous.is_some_and(|expected| previous != Some(expected)) {
-                    self.end(self.start, format!("record at {} does not follow the one before it", lsn(self.start)));
+                if self.previous_start.is_some_and(|expected| previous != Some(expected)) {
+                    self.end(
+                        self.record_start,
+                        format!("record at {} does not follow the one before it", lsn(self.record_start)),
+                    );
                 }
                 self.finish_record();
             }
@@ -273,10 +286,10 @@ impl RecordChain {
             return;
         }
         if !self.record.has_valid_crc() {
-            return self.end(self.start, format!("record at {} has a wrong CRC", lsn(self.start)));
+            return self.end(self.record_start, format!("record at {} has a wrong CRC", lsn(self.record_start)));
         }
 
-        self.previous = Some(self.start);
+        self.previous_start = Some(self.record_start);
         let backup = std::mem::take(&mut self.backup_end);
         if let Some(start) = bytes_at(&backup, 2)
             && self.ended_backups.len() < MAX_BACKUPS

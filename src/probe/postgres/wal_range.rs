@@ -1,4 +1,7 @@
 //! Checks that the WAL segments in a backup cover the range that a restore needs, and are valid throughout that range.
+//!
+//! The WAL is PostgreSQL's write-ahead log. A *segment* is one of its files, and a *timeline* numbers one branch of its
+//! history. A record can begin in one segment, where it is *open*, and have its *tail* in the next.
 
 use veritar_core::code::{self, Code};
 

@@ -1,4 +1,8 @@
 //! Checks that the keys in a node's key file decrypt its snapshot and the log entries after that snapshot.
+//!
+//! The node is a manager of a Docker Swarm. Its state consists of a snapshot and a log of numbered entries, which are
+//! both encrypted. With *autolock*, the keys in the key file are themselves encrypted with an *unlock key* that the
+//! user supplies.
 
 use std::sync::MutexGuard;
 
@@ -12,7 +16,7 @@ use super::node::NodeFaults;
 use super::snapshot::{RaftSnapshot, SnapshotContent};
 use super::unlock::{UnlockError, unlock_key_file};
 use super::unlock_key::UnlockKey;
-use super::wal_file::{EncryptedEntries, EncryptedEntry, WalFile};
+use super::wal_file::{EncryptedEntries, EncryptedEntry, PlainEntries, WalFile};
 
 /// Checks that the node's keys decrypt everything that Docker reads. `M` identifies a member.
 pub(super) struct DecryptionCheck<'a, M> {
@@ -108,8 +112,9 @@ impl<M: Copy> DecryptionCheck<'_, M> {
             self.faults.add(member, &code::RAFT_NOT_AUTHENTIC, message);
         }
         for (member, file) in files {
-            if let Some((index, count)) = file.plain_entries {
-                let message = format!("not encrypted, so Docker refuses the log: {}", describe_entries(index, count));
+            if let Some(PlainEntries { first_index, count }) = file.plain_entries {
+                let message =
+                    format!("not encrypted, so Docker refuses the log: {}", describe_entries(first_index, count));
                 self.faults.add(*member, &code::RAFT_NOT_AUTHENTIC, message);
             }
         }
@@ -121,8 +126,8 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         key_files: &[(M, &SwarmKeyFile)],
         unlock_keys: &[Secret],
     ) -> Option<Vec<Zeroizing<Vec<u8>>>> {
-        let has_key = key_files.iter().find(|(_, key_file)| key_file.current.is_some());
-        let (member, key_file) = has_key.or(key_files.first()).copied()?;
+        let file_with_key = key_files.iter().find(|(_, key_file)| key_file.current.is_some());
+        let (member, key_file) = file_with_key.or(key_files.first()).copied()?;
         if key_file.current.is_none() {
             let message = "header raft-dek is missing, as on a worker node".to_owned();
             self.faults.add(member, &code::SWARM_RAFT_KEY_MISSING, message);
@@ -154,6 +159,7 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         } else if let Some(file) = &key_file.locked_file
             && let Err(UnlockError::Damaged(message)) = unlock_key_file(file.reveal(), &unlock_keys)
         {
+            // The unlock key is right, but it does not decrypt the node's private key in the same file.
             self.faults.add(member, &code::SWARM_KEY_DAMAGED, message.to_owned());
         }
         keys
@@ -168,13 +174,16 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         let mut effective: Vec<(M, &EncryptedEntry)> = Vec::new();
         let entries = files.iter().flat_map(|(member, file)| file.entries.iter().map(|entry| (*member, entry)));
         for (member, entry) in entries.filter(|(_, entry)| entry.index > self.snapshot_index) {
-            while effective.pop_if(|(_, before)| before.index >= entry.index).is_some() {}
+            while effective.last().is_some_and(|(_, earlier)| earlier.index >= entry.index) {
+                effective.pop();
+            }
             effective.push((member, entry));
         }
         effective
     }
 
-    /// Reports needed entries that were dropped before the key was known.
+    /// Reports entries after the snapshot that could not be checked, because they were dropped to save memory before
+    /// the key was known.
     fn report_dropped(&mut self, files: &[(M, MutexGuard<'_, EncryptedEntries>)]) {
         for (member, entries) in files {
             if let Some(index) = entries.last_dropped.filter(|index| *index > self.snapshot_index) {

@@ -2,6 +2,10 @@
 //!
 //! A record may arrive before its key, so it has to be held in memory. To save memory, a large record can be
 //! *shortened* to its first bytes, which are enough to tell whether a key is the right one.
+//!
+//! SwarmKit is the library behind Docker Swarm. It has two ciphers, NaCl's *secretbox* and *Fernet*, whose encrypted
+//! messages are called tokens. Both add an authentication *tag*, which proves that the key is right and the record
+//! intact.
 
 use aes::Aes128;
 use aes::cipher::block_padding::{NoPadding, Pkcs7};
@@ -29,7 +33,8 @@ const FERNET_TAG_BYTES: usize = 32;
 const SECRETBOX_TAG_BYTES: usize = 16;
 /// A shortened record keeps this many bytes of its content, which are two AES blocks.
 const START_BYTES: usize = 32;
-/// Smaller records are never shortened. They include membership changes, which `is_message_start` would not recognise.
+/// Smaller records are never shortened. This protects the entries that add or remove a manager: they are small, and
+/// `is_message_start` does not recognise their format.
 const MIN_SHORTENED_BYTES: usize = 1 << 10;
 
 #[derive(Clone)]
@@ -99,12 +104,14 @@ impl MaybeEncrypted {
     pub(super) fn shorten(&mut self) {
         let (content, kept_bytes) = match self {
             Self::Secretbox { ciphertext, .. } => (ciphertext, SECRETBOX_TAG_BYTES + START_BYTES),
-            // The token is in base64. The 57 kept bytes are a multiple of three, so they need no padding.
+            // The token is in base64, where four characters encode three bytes. The 57 kept bytes are a multiple of
+            // three, so the token can be cut after exactly 76 characters.
             Self::Fernet(token) => (token, (FERNET_HEADER_BYTES + START_BYTES) / 3 * 4),
             _ => return,
         };
         if content.len() >= MIN_SHORTENED_BYTES {
             *content = content.get(..kept_bytes).unwrap_or_default().to_vec();
+            // `Unknown(0)` only stands in while the record is moved into the box.
             let start = std::mem::replace(self, Self::Unknown(0));
             *self = Self::Shortened(Box::new(start));
         }
@@ -131,7 +138,9 @@ impl MaybeEncrypted {
                 // decrypts the ciphertext by XOR. The authentication tag comes first in both, and is dropped.
                 let cipher = <XSalsa20Poly1305 as OlderKeyInit>::new_from_slice(key).ok()?;
                 let mut start = Zeroizing::new(cipher.encrypt(nonce.into(), [0; START_BYTES].as_slice()).ok()?);
-                start.iter_mut().zip(ciphertext).for_each(|(stream, byte)| *stream ^= byte);
+                for (stream_byte, cipher_byte) in start.iter_mut().zip(ciphertext) {
+                    *stream_byte ^= cipher_byte;
+                }
                 start.drain(..SECRETBOX_TAG_BYTES);
                 Some(start)
             }

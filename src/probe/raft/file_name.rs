@@ -1,4 +1,7 @@
 //! Parses the names of WAL files and snapshots, which consist of two numbers with 16 lower-case hexadecimal digits.
+//!
+//! A Raft log is a sequence of entries, each with a number (its *index*), which are stored in write-ahead log (WAL)
+//! files. A *snapshot* holds the state up to one entry. A *term* numbers the period of one leader.
 
 use veritar_core::{base_name, parent_path};
 

@@ -1,4 +1,5 @@
-//! Splits a WAL file into records and verifies their checksums.
+//! Splits a write-ahead log (WAL) file of etcd or Docker Swarm into records, and verifies their checksums. In the
+//! diagram, 08, 10 and 1A are the protobuf tags of a record's three fields.
 //!
 //! ```text
 //! 8 bytes: length (56 bits), padding │ 08 type 10 checksum 1A length data │ padding to 8 │ … │ zeros
@@ -134,6 +135,7 @@ impl FrameReader {
                 State::FreeSpace | State::Torn { .. } | State::Hidden | State::Stopped => bytes.len(),
             };
             let (now, later) = bytes.split_at_checked(taken).unwrap_or((bytes, &[]));
+            // `check_free_space` needs the offset before these bytes, and `advance` needs the offset after them.
             self.check_free_space(now);
             self.offset = self.offset.saturating_add(to_u64(taken));
             self.advance(handler);
@@ -170,7 +172,9 @@ impl FrameReader {
             State::Record { start, length, padding, buffer } => {
                 let (start, length, filled) = (*start, *length, buffer.len());
                 let is_complete = to_u64(filled) == length.saturating_add(*padding);
-                if filled == MAX_HEADER_BYTES || (is_complete && filled < MAX_HEADER_BYTES) {
+                // `feed` pauses at exactly `MAX_HEADER_BYTES`, so this is true once for each record.
+                let has_header_just_arrived = filled == MAX_HEADER_BYTES || (is_complete && filled < MAX_HEADER_BYTES);
+                if has_header_just_arrived {
                     self.check_header(start, length);
                 }
                 if is_complete && let State::Record { buffer, .. } = &mut self.state {
@@ -218,8 +222,8 @@ impl FrameReader {
         }
 
         // The record is torn if its header reaches into a sector that was never written.
-        let bytes_to_next_sector = to_usize(start.saturating_add(LENGTH_BYTES).wrapping_neg() & (SECTOR_BYTES - 1));
-        if header.get(bytes_to_next_sector..).is_some_and(|rest| !rest.is_empty() && find_non_zero(rest).is_none()) {
+        let bytes_to_next_sector = to_usize(bytes_to_multiple(start.saturating_add(LENGTH_BYTES), SECTOR_BYTES));
+        if header.get(bytes_to_next_sector..).is_some_and(is_unwritten) {
             self.state = State::Torn { start, reason: "header of the record is partly zeros" };
             return;
         }
@@ -314,7 +318,7 @@ fn fault(code: &'static Code, offset: u64, message: String) -> ContentFault {
 pub(super) fn split_length(field: u64) -> Option<(u64, u64)> {
     let (length, top_byte) = (field & 0x00FF_FFFF_FFFF_FFFF, field >> 56);
     let padding = if top_byte & 0x80 == 0 { 0 } else { top_byte & 7 };
-    let needed_padding = length.wrapping_neg() & 7;
+    let needed_padding = bytes_to_multiple(length, 8);
     (length > 0 && padding == needed_padding).then_some((length, padding))
 }
 
@@ -353,9 +357,17 @@ fn has_empty_sector(offset: u64, bytes: &[u8]) -> bool {
     let first = to_usize(SECTOR_BYTES.saturating_sub(offset & (SECTOR_BYTES - 1)));
     let (first, rest) = bytes.split_at_checked(first.min(bytes.len())).unwrap_or((bytes, &[]));
     let sector_bytes = to_usize(SECTOR_BYTES);
-    std::iter::once(first)
-        .chain(rest.chunks(sector_bytes))
-        .any(|part| !part.is_empty() && find_non_zero(part).is_none())
+    std::iter::once(first).chain(rest.chunks(sector_bytes)).any(is_unwritten)
+}
+
+/// Whether `bytes` consists of one or more zeros, as space does that was never written.
+fn is_unwritten(bytes: &[u8]) -> bool {
+    !bytes.is_empty() && find_non_zero(bytes).is_none()
+}
+
+/// Returns the distance from `offset` up to the next multiple of `unit`, or 0 if it is one. `unit` is a power of two.
+fn bytes_to_multiple(offset: u64, unit: u64) -> u64 {
+    offset.wrapping_neg() & unit.saturating_sub(1)
 }
 
 /// Returns the index of the first non-zero byte. It compares large chunks, because a WAL file is mostly zeros.
@@ -371,6 +383,8 @@ fn find_non_zero(bytes: &[u8]) -> Option<usize> {
 fn fill(buffer: &mut [u8; 8], filled: usize, bytes: &[u8]) -> usize {
     let free = buffer.get_mut(filled..).unwrap_or_default();
     let taken = free.len().min(bytes.len());
-    free.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
+    for (to, from) in free.iter_mut().zip(bytes) {
+        *to = *from;
+    }
     taken
 }

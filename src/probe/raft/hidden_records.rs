@@ -3,6 +3,9 @@
 //! Docker takes a length of zero for the end of the log. A single zeroed sector at the start of a record therefore
 //! hides all later records, and Docker overwrites them when it starts. All records start at multiples of 8 bytes, so
 //! the search tries each such position.
+//!
+//! A WAL (write-ahead log) file is a sequence of records, each preceded by its length. A record holds either a numbered
+//! log *entry*, or the Raft *state*. The state includes the *commit index*, the number of the last entry that is final.
 
 use veritar_core::to_usize;
 
@@ -10,8 +13,8 @@ use super::frames::{ENTRY, RecordHeader, STATE, split_length};
 use super::protobuf::{FieldValue, ProtobufFields};
 
 const ALIGNMENT: u64 = 8;
-/// This many bytes hold a length field, the header of a record, and either the start of an entry or a hard state
-/// (Raft's term, vote and commit index).
+/// A position is only tried once this many bytes follow it. They suffice for a length field, the header of a record,
+/// and the fields that are read from an entry or a state.
 const WINDOW_BYTES: usize = 96;
 
 /// Searches the data after the end of the log.
@@ -86,6 +89,7 @@ impl HiddenRecord {
         };
         match header.record_type {
             ENTRY => {
+                // Raft has three types of entry, numbered from 0.
                 let _entry_type = number(1).filter(|entry_type| *entry_type <= 2)?;
                 let _term = number(2)?;
                 let index = number(3)?;

@@ -2,6 +2,9 @@
 //!
 //! The PEM headers of this file hold the keys that encrypt the Raft log. If the Swarm has *autolock* turned on, these
 //! keys and the private key are themselves encrypted with the unlock key.
+//!
+//! The Raft log holds the state of the Swarm, and only manager nodes have one. PEM is the text format with base64
+//! between a BEGIN and an END line. Its headers are `Name: value` lines before the base64.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -88,8 +91,11 @@ pub(super) struct PemFile<'a> {
     pub(super) is_encrypted: bool,
     /// The cipher and initialization vector of OpenSSL's traditional encryption.
     pub(super) dek_info: Option<&'a str>,
+    /// The version of the unlock key, which Docker calls the key-encryption key (KEK).
     kek_version: Option<&'a str>,
+    /// The key of the Raft log, in base64.
     current: Option<&'a str>,
+    /// The key that is replacing `current` during a rotation, in base64.
     pending: Option<&'a str>,
     pub(super) needs_rotation: bool,
     /// The private key in DER.
@@ -144,8 +150,8 @@ impl<'a> PemFile<'a> {
             return Err("header raft-dek-pending without raft-dek, which Docker refuses");
         }
         let key_file = SwarmKeyFile { current, pending, locked_file: None };
-        let is_plain = key_file.keys().any(|key| matches!(key, MaybeEncrypted::Plain(_)));
-        if is_plain && self.is_encrypted {
+        let has_plain_log_key = key_file.keys().any(|key| matches!(key, MaybeEncrypted::Plain(_)));
+        if has_plain_log_key && self.is_encrypted {
             return Err("private key is encrypted, but the Raft log's key is not; Docker needs both or neither");
         }
 
@@ -160,7 +166,7 @@ impl<'a> PemFile<'a> {
         if key_file.pending.is_some() || self.needs_rotation {
             result.add_fact("rotation", "pending");
         }
-        if is_plain {
+        if has_plain_log_key {
             let message = "key of the Raft log is not encrypted: anyone with this archive can read all Swarm secrets";
             result.add_fault(&code::SWARM_KEY_IN_CLEAR, None, message);
         }

@@ -1,5 +1,7 @@
 //! Recognises the files that Docker leaves in the directory of the WAL files. They show whether Docker stopped
 //! normally.
+//!
+//! The WAL (write-ahead log) files hold the state of a Docker Swarm.
 
 use super::file_name::{self, WalName};
 use crate::evidence::Evidence;

@@ -2,16 +2,22 @@
 //!
 //! Docker loads the newest snapshot and applies the entries after it, so only those must be complete. The order of the
 //! members does not matter.
+//!
+//! The state of a Swarm is a Raft log: a sequence of *entries*, numbered by their *index* and stored in write-ahead log
+//! (WAL) files. An entry is *committed* once a majority of the managers has it. A *snapshot* holds the state up to one
+//! entry, and the log has a record of each snapshot. A *term* numbers the period of one leader. The format comes from
+//! etcd, whose logs are checked here as well. SwarmKit is Docker's implementation.
 
 use veritar_core::Secret;
 use veritar_core::code::{self, Code, Severity};
 
 use super::decryption::DecryptionCheck;
+use super::file_name::SnapshotName;
 use super::frames::FileEnd;
 use super::key_file::SwarmKeyFile;
 use super::leftover::Leftover;
 use super::snapshot::{RaftSnapshot, SnapshotContent};
-use super::wal_file::WalFile;
+use super::wal_file::{Gap, WalFile};
 use crate::result::ContentFault;
 
 /// etcd preallocates WAL files of this size. It truncates the unused space when it starts the next file.
@@ -47,16 +53,18 @@ pub fn check_node<M: Copy>(files: &NodeFiles<'_, M>, unlock_keys: &[Secret]) -> 
     sorted.sort_by_key(|(_, file)| file.name);
 
     let newest = newest_usable_snapshot(&files.snapshots, &sorted);
-    // Since version 3.7, etcd starts from its database, at the last snapshot that the log records.
+    // Since version 3.7, etcd needs no snapshot file. It starts from its database, and reads the log from the last
+    // recorded snapshot that the database includes. Docker has no such database, so `recorded` is 0 for it.
     let applied = files.applied.map_or(0, |(_, applied)| applied);
     let recorded = last_recorded_snapshot(&sorted, applied);
 
     let mut check = NodeCheck {
         snapshot: newest,
         snapshot_index: newest.map_or(recorded, |(_, snapshot)| snapshot.name.index),
-        has_gap: false,
+        is_file_missing: false,
         faults: NodeFaults(Vec::new()),
     };
+    // This must come first, because it sets `is_file_missing` for the later checks.
     let needed = check.select_needed(&sorted);
     check.check_snapshot_exists(needed, recorded);
     check.check_continuity(needed);
@@ -83,8 +91,7 @@ fn newest_usable_snapshot<'a, M: Copy>(
 ) -> Option<(M, &'a RaftSnapshot)> {
     let is_usable = |snapshot: &RaftSnapshot| {
         let is_from_etcd = matches!(snapshot.content, SnapshotContent::Plain);
-        let record = (snapshot.name.index, snapshot.name.term);
-        !is_from_etcd || logs.iter().any(|(_, file)| file.snapshots.contains(&record))
+        !is_from_etcd || logs.iter().any(|(_, file)| file.snapshots.contains(&snapshot.name))
     };
     let usable = snapshots.iter().filter(|(_, snapshot)| is_usable(snapshot));
     usable.max_by_key(|(_, snapshot)| snapshot.name).copied()
@@ -92,7 +99,7 @@ fn newest_usable_snapshot<'a, M: Copy>(
 
 /// Returns the highest snapshot index up to `max_index` that the log records, or 0 if there is none.
 fn last_recorded_snapshot<M>(logs: &[(M, &WalFile)], max_index: u64) -> u64 {
-    let indexes = logs.iter().flat_map(|(_, file)| &file.snapshots).map(|(index, _)| *index);
+    let indexes = logs.iter().flat_map(|(_, file)| &file.snapshots).map(|record| record.index);
     indexes.filter(|index| *index <= max_index).max().unwrap_or_default()
 }
 
@@ -121,17 +128,18 @@ struct NodeCheck<'a, M> {
     /// The index of the last entry in the snapshot. Only later entries are needed.
     snapshot_index: u64,
     /// Whether a WAL file that is needed is missing.
-    has_gap: bool,
+    is_file_missing: bool,
     faults: NodeFaults<M>,
 }
 
 impl<M: Copy> NodeCheck<'_, M> {
-    /// Returns the WAL files that Docker reads. Docker begins with the last file that starts at or before the snapshot.
+    /// Returns the WAL files that Docker reads, and reports any that are missing. Docker begins with the last file that
+    /// starts at or before the snapshot.
     fn select_needed<'b, 'c>(&mut self, sorted: &'b [(M, &'c WalFile)]) -> &'b [(M, &'c WalFile)] {
         let Some(&(first_member, first_file)) = sorted.first() else { return &[] };
         let start_index = |file: &WalFile| file.name.map_or(0, |name| name.index);
         let Some(start) = sorted.iter().rposition(|(_, file)| start_index(file) <= self.snapshot_index) else {
-            self.has_gap = true;
+            self.is_file_missing = true;
             let log_start = start_index(first_file);
             if self.snapshot.is_none() {
                 let message = format!("log starts at entry {log_start}, but no snapshot holds the entries before it");
@@ -146,7 +154,7 @@ impl<M: Copy> NodeCheck<'_, M> {
         let needed = sorted.get(start..).unwrap_or_default();
         // A gap among the files that are not read is harmless, and occurs when a copy leaves old files behind.
         self.check_sequence(sorted.get(..=start).unwrap_or_default(), Some(Severity::Info));
-        self.has_gap = self.check_sequence(needed, None);
+        self.is_file_missing = self.check_sequence(needed, None);
         needed
     }
 
@@ -194,7 +202,8 @@ impl<M: Copy> NodeCheck<'_, M> {
             if second != first.saturating_add(1) {
                 continue;
             }
-            if let (Some((_, last_checksum)), Some((initial_checksum, _))) = (before.checksums, after.checksums)
+            if let Some(last_checksum) = before.checksums.map(|checksums| checksums.at_end)
+                && let Some(initial_checksum) = after.checksums.map(|checksums| checksums.at_start)
                 && last_checksum != initial_checksum
             {
                 let message = format!(
@@ -212,16 +221,18 @@ impl<M: Copy> NodeCheck<'_, M> {
     /// Checks that the log has a record of the newest snapshot, with the same index and term.
     fn check_snapshot_is_recorded(&mut self, files: &[(M, &WalFile)]) {
         let Some((member, snapshot)) = self.snapshot else { return };
-        if self.has_gap || files.is_empty() || files.iter().any(|(_, file)| file.end == FileEnd::Damaged) {
+        // The record may be in a part of the log that is missing or unreadable, which has been reported already.
+        let has_damaged_file = files.iter().any(|(_, file)| file.end == FileEnd::Damaged);
+        if self.is_file_missing || files.is_empty() || has_damaged_file {
             return;
         }
         let name = snapshot.name;
         let records = files.iter().flat_map(|(_, file)| &file.snapshots);
-        let mut records = records.filter(|(index, _)| *index == name.index).peekable();
+        let mut records = records.filter(|record| record.index == name.index).peekable();
         if records.peek().is_none() {
             let message = format!("log has no record of the snapshot at entry {}", name.index);
             self.faults.add(member, &code::RAFT_SNAPSHOT_UNKNOWN, message);
-        } else if let Some((index, term)) = records.find(|(_, term)| *term != name.term) {
+        } else if let Some(SnapshotName { index, term }) = records.find(|record| record.term != name.term) {
             let message = format!("log records the snapshot at entry {index} with term {term}, not {}", name.term);
             self.faults.add(member, &code::RAFT_SNAPSHOT_UNKNOWN, message);
         }
@@ -247,6 +258,7 @@ impl<M: Copy> NodeCheck<'_, M> {
     /// Checks the end of the log. After a normal stop, the last record is complete and is followed by free space.
     fn check_end(&mut self, files: &[(M, &WalFile)], leftovers: Option<&[Leftover]>) {
         let Some(&(member, file)) = files.last() else { return };
+        // Docker removes its preallocated spare file during a normal stop.
         let stopped_normally = leftovers.is_some_and(|leftovers| !leftovers.contains(&Leftover::Preallocated));
         match file.end {
             FileEnd::Torn(start) if stopped_normally => {
@@ -271,6 +283,8 @@ impl<M: Copy> NodeCheck<'_, M> {
                 self.faults.add_with_severity(member, &code::RAFT_LOG_SHORT, severity, message);
             }
             FileEnd::Clean { .. } if stopped_normally && self.has_one_manager(files) => {
+                // A single manager commits each entry at once, so an uncommitted entry means that the record of its
+                // commit is lost.
                 let commit = files.iter().rev().find_map(|(_, file)| file.state).map_or(0, |state| state.commit);
                 if file.last > commit.max(self.snapshot_index) {
                     let message = format!(
@@ -297,8 +311,9 @@ impl<M: Copy> NodeCheck<'_, M> {
     /// Checks that all committed entries after the snapshot are present. Returns the index of the last entry.
     fn check_entries(&mut self, files: &[(M, &WalFile)]) -> u64 {
         for (member, file) in files {
-            let is_needed = |(_, next): &&(u64, u64)| *next > self.snapshot_index.saturating_add(1);
-            if let Some((before, next)) = file.gaps.iter().find(is_needed).copied() {
+            // A gap is harmless if the snapshot covers all entries in it.
+            let is_uncovered = |gap: &&Gap| gap.next > self.snapshot_index.saturating_add(1);
+            if let Some(&Gap { before, next }) = file.gaps.iter().find(is_uncovered) {
                 let before = before.max(self.snapshot_index);
                 let message =
                     format!("entry {next} follows entry {before}; the snapshot of the entries between them is missing");

@@ -1,4 +1,7 @@
 //! Finds the files of each Swarm node in an archive, and checks its log.
+//!
+//! A node stores the state of the Swarm in a Raft log, which consists of write-ahead log (WAL) files and snapshots.
+//! *Leftovers* are the other files in the WAL directory, which show whether Docker stopped normally.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +10,13 @@ use veritar_core::{Secret, base_name, parent_path};
 use super::node::{NodeFiles, check_node};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 
-/// A file of a node: its member, the [`generation`] of its directory, and the evidence from its probe.
-type NodeFile<'m> = (&'m MemberEvidence, usize, &'m Evidence);
+/// A file of a node.
+struct NodeFile<'m> {
+    member: &'m MemberEvidence,
+    /// The [`generation`] of the file's directory.
+    generation: usize,
+    evidence: &'m Evidence,
+}
 
 /// Checks the log of every node. `knows_leftovers` is false if no rule collects the other files in the WAL directory.
 pub fn check_nodes<'m>(
@@ -30,7 +38,7 @@ pub fn check_nodes<'m>(
                 Evidence::SwarmKey(_) => parent_path(parent_path(path)),
                 _ => continue,
             };
-            nodes.entry(node).or_default().push((member, generation(path), evidence));
+            nodes.entry(node).or_default().push(NodeFile { member, generation: generation(path), evidence });
         }
     }
 
@@ -48,11 +56,11 @@ pub fn check_nodes<'m>(
 /// Selects the files of the newest generation, which Docker reads. Older directories are left over from an upgrade.
 fn newest_files<'m>(files: &[NodeFile<'m>], knows_leftovers: bool) -> NodeFiles<'m, &'m MemberEvidence> {
     let is_log = |evidence: &Evidence| matches!(evidence, Evidence::RaftLog(_) | Evidence::RaftSnapshot(_));
-    let generations = files.iter().filter(|(.., evidence)| is_log(evidence)).map(|(_, generation, _)| *generation);
+    let generations = files.iter().filter(|file| is_log(file.evidence)).map(|file| file.generation);
     let newest = generations.max().unwrap_or_default();
     let leftovers = knows_leftovers.then(Vec::new);
     let mut node = NodeFiles { logs: Vec::new(), snapshots: Vec::new(), keys: Vec::new(), leftovers, applied: None };
-    for (member, generation, evidence) in files {
+    for NodeFile { member, generation, evidence } in files {
         match evidence {
             Evidence::SwarmKey(key) => node.keys.push((*member, key)),
             Evidence::RaftApplied(applied) => node.applied = Some((*member, *applied)),

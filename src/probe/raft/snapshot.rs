@@ -1,6 +1,9 @@
 //! The probe `raft-snapshot` checks one snapshot of a Raft log.
 //!
 //! A snapshot file is a protobuf message with two fields: a CRC-32C, and the content that it covers.
+//!
+//! A Raft log is a sequence of entries, numbered by their *index*. A snapshot holds the state up to one of them. A
+//! *term* numbers the period of one leader. The *voting members* are the managers of the Swarm.
 
 use std::sync::Mutex;
 
@@ -49,7 +52,8 @@ pub(super) enum SnapshotContent {
     Plain,
     /// The content is not encrypted, although its directory is for encrypted files.
     UnexpectedPlain,
-    /// The mutex allows the record to be shortened later, when all files together hold too much memory.
+    /// The content is kept until its key is known. If all files together hold too much memory, it is cut down to its
+    /// start. That happens through a shared reference, hence the mutex.
     Encrypted(Mutex<MaybeEncrypted>),
 }
 
@@ -102,6 +106,8 @@ impl SnapshotProbe {
         }
     }
 
+    /// Parses `partial_header`, and passes any bytes after the header on as content. If the header is invalid,
+    /// `self.header` stays `None`.
     fn parse_header(&mut self) {
         let mut fields = ProtobufFields(&self.partial_header);
         let Ok(Some((1, FieldValue::Number(checksum)))) = fields.next() else { return };

@@ -1,5 +1,9 @@
 //! Collects and parses the content of a snapshot. Of a large snapshot, only the start and the end are kept, because
 //! everything between them is ciphertext.
+//!
+//! The content is a protobuf message with two fields. The first is an encrypted *record* with the state of a Docker
+//! Swarm. The second is the metadata, which names the last log entry in the snapshot by its index and term, and lists
+//! the voting members.
 
 use veritar_core::{to_u64, to_usize};
 use zeroize::Zeroizing;
@@ -48,6 +52,7 @@ impl ContentCollector {
             None => extend(&mut self.start, bytes),
         }
         if self.end.is_none() && self.bytes > self.max_bytes {
+            // The content has just become too large. From now on, only its start and its end are kept.
             let mut end = std::mem::take(&mut self.start);
             extend(&mut self.start, end.get(..EXCERPT_BYTES).unwrap_or_default());
             keep_end(&mut end);
@@ -110,6 +115,7 @@ fn parse_excerpt<'a>(start: &[u8], end: &'a [u8], content_bytes: u64) -> Option<
         let data_bytes = fields.varint().ok()?;
         let data_offset = to_u64(start.len().checked_sub(fields.0.len())?);
         let after = end_from(data_offset.checked_add(data_bytes)?)?;
+        // Keep only the part of the record after its data, by removing the fields that follow the record.
         let after = after.get(..after.len().checked_sub(rest.len())?)?;
         let nonce = match ProtobufFields(after).next().ok()? {
             Some((3, FieldValue::Bytes(nonce))) => nonce,

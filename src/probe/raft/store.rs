@@ -3,6 +3,9 @@
 //! The probes only check that Docker could read the log. This module interprets it, so that the objects can be compared
 //! with those that a restored Docker engine lists. Numbers such as the 2 in `bytes_field(file, 2)` are protobuf field
 //! numbers from the definitions of etcd and SwarmKit.
+//!
+//! The state of a Swarm is a Raft log, a sequence of entries that are numbered by their *index* and stored in
+//! write-ahead log (WAL) files. Only *committed* entries, which a majority of the managers has confirmed, take effect.
 
 use std::collections::BTreeMap;
 
@@ -101,9 +104,10 @@ pub struct SwarmStore {
     snapshot_index: u64,
     /// The changes by the index of their log entry.
     changes: BTreeMap<u64, Vec<ObjectChange>>,
+    /// The index of the last committed entry.
     commit: u64,
     /// Index of the last entry, or of a later snapshot.
-    last: u64,
+    last_index: u64,
 }
 
 impl SwarmStore {
@@ -111,7 +115,14 @@ impl SwarmStore {
     /// keys for the log.
     pub fn new(key_file: &[u8]) -> Option<Self> {
         let keys = SwarmKeyFile::parse(key_file)?.decrypt(None).filter(|keys| !keys.is_empty())?;
-        Some(Self { keys, objects: BTreeMap::new(), snapshot_index: 0, changes: BTreeMap::new(), commit: 0, last: 0 })
+        Some(Self {
+            keys,
+            objects: BTreeMap::new(),
+            snapshot_index: 0,
+            changes: BTreeMap::new(),
+            commit: 0,
+            last_index: 0,
+        })
     }
 
     /// Adds the newest snapshot.
@@ -126,7 +137,7 @@ impl SwarmStore {
         let record = bytes_field(content, 1).map_err(damaged)?;
         let metadata = bytes_field(content, 2).map_err(damaged)?;
         self.snapshot_index = number_field(metadata, 2).map_err(damaged)?;
-        self.last = self.snapshot_index;
+        self.last_index = self.snapshot_index;
         let snapshot = self.decrypt(record).ok_or("the snapshot cannot be decrypted")?;
         let mut fields = ProtobufFields(bytes_field(&snapshot, 3).map_err(damaged)?);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
@@ -163,8 +174,8 @@ impl SwarmStore {
     /// Fails if the log ends before the last committed entry.
     pub fn finish(mut self) -> Result<SwarmObjects, String> {
         let commit = self.commit;
-        if commit > self.last {
-            return Err(missing_entries(self.last, commit));
+        if commit > self.last_index {
+            return Err(missing_entries(self.last_index, commit));
         }
         for change in self.changes.into_iter().filter(|(index, _)| *index <= commit).flat_map(|(_, changes)| changes) {
             match change.object {
@@ -183,15 +194,17 @@ impl SwarmStore {
     fn add_entry(&mut self, data: &[u8]) -> Result<(), String> {
         let damaged = |Malformed| "malformed entry".to_owned();
         let index = number_field(data, 3).map_err(damaged)?;
-        if index.saturating_sub(1) > self.last {
-            return Err(missing_entries(self.last, index.saturating_sub(1)));
+        if index.saturating_sub(1) > self.last_index {
+            return Err(missing_entries(self.last_index, index.saturating_sub(1)));
         }
-        self.last = index;
-        // A new leader replaces entries that were not committed.
+        self.last_index = index;
+        // An index can occur again, because a new leader replaces uncommitted entries. Drop the changes from it on.
         self.changes.split_off(&index);
+        // Type 0 is a normal entry, which changes objects. The other types add or remove managers.
         let is_change = number_field(data, 1).map_err(damaged)? == 0;
         let record = bytes_field(data, 4).map_err(damaged)?;
-        if index <= self.snapshot_index || !is_change || record.is_empty() {
+        let has_changes = is_change && !record.is_empty();
+        if index <= self.snapshot_index || !has_changes {
             return Ok(());
         }
         let request = self.decrypt(record).ok_or_else(|| format!("entry {index} cannot be decrypted"))?;
@@ -219,7 +232,7 @@ impl RecordHandler for SwarmStore {
             SNAPSHOT => {
                 // A manager that has fallen far behind receives a snapshot instead of the entries that it missed.
                 let index = number_field(record.data, 1).map_err(|Malformed| "malformed snapshot")?;
-                self.last = self.last.max(index);
+                self.last_index = self.last_index.max(index);
                 Ok(())
             }
             _ => Ok(()),

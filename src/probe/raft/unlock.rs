@@ -1,5 +1,8 @@
 //! Removes the autolock from a key file. It decrypts the private key and the keys of the Raft log, and writes them in
 //! the form that Docker uses without autolock.
+//!
+//! The key file of a Docker Swarm node is a PEM block with the node's private key. Its headers hold the keys that
+//! encrypt the Raft log, in which the Swarm stores its state. *Autolock* encrypts all these keys with an *unlock key*.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -43,8 +46,9 @@ impl From<DecryptionError> for UnlockError {
 /// Returns the content of `key_file` (`swarm-node.key`) without encryption, or `None` if it is not encrypted. The
 /// unlock keys are tried in turn.
 ///
-/// The header `kek-version` is reset to 0, its value without autolock. When autolock is turned on again, Docker creates
-/// a new unlock key. It refuses that key if the file already has the same version number, and the reset prevents this.
+/// The header `kek-version`, which counts the unlock keys, is reset to 0, its value without autolock. Otherwise,
+/// turning autolock on again could create an unlock key with the version that the file already has, and Docker would
+/// refuse that key.
 ///
 /// # Errors
 /// See [`UnlockError`].
@@ -74,10 +78,11 @@ fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> R
         Some(dek_info) => (file.label, decrypt_traditional(dek_info, &file.body, unlock_key.reveal())),
         None => ("PRIVATE KEY", decrypt_pkcs8(&file.body, unlock_key.reveal())),
     };
-    let is_right_key = current.is_some() && keys.is_locked();
+    // If the unlock key has decrypted a log key, it is right. A failure on the private key then means damage.
+    let is_key_proven = current.is_some() && keys.is_locked();
     let private_key = match private_key {
         Ok(private_key) if is_intact_private_key(&private_key) => private_key,
-        Err(DecryptionError::WrongPassword) if !is_right_key => return Err(UnlockError::WrongKey),
+        Err(DecryptionError::WrongPassword) if !is_key_proven => return Err(UnlockError::WrongKey),
         Ok(_) | Err(DecryptionError::WrongPassword) => {
             return Err(UnlockError::Damaged("the unlock key is right, but the private key is damaged"));
         }

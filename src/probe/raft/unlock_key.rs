@@ -1,4 +1,6 @@
 //! Parses the unlock key of a Swarm with autolock, in the form that `docker swarm unlock-key` prints.
+//!
+//! With *autolock*, the keys that a Docker Swarm manager stores on disk are encrypted with this key.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;

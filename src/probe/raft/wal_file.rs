@@ -1,6 +1,11 @@
 //! The probe `raft-log` checks one write-ahead log (WAL) file of a Raft log.
 //!
 //! `frames` splits the file into records. This module checks their content, and summarizes the file for `node`.
+//!
+//! A Raft log is a sequence of *entries*, numbered by their *index*. Besides entries, a file has records for its
+//! metadata, for each *snapshot* (a separate file with the state up to one entry), and for the *hard state*. The hard
+//! state holds the current *term*, which numbers the period of one leader, and the index of the last *committed*
+//! (final) entry.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
@@ -9,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 use veritar_core::{code, to_u64};
 
 use super::encryption::MaybeEncrypted;
-use super::file_name::{self, WalName};
+use super::file_name::{self, SnapshotName, WalName};
 use super::frames::{CHECKSUM, ENTRY, FileEnd, FrameReader, METADATA, RecordHandler, SNAPSHOT, STATE, WalRecord};
 use super::hidden_records::HiddenRecords;
 use super::leftover::Leftover;
@@ -51,7 +56,7 @@ pub struct WalFile {
     pub(super) size: u64,
     pub(super) end: FileEnd,
     /// The running checksum at the start and at the end of the file.
-    pub(super) checksums: Option<(u32, u32)>,
+    pub(super) checksums: Option<Checksums>,
     /// SHA-256 of the metadata, which names the node that wrote the file.
     pub(super) metadata: Option<[u8; 32]>,
     pub(super) entries: u64,
@@ -60,20 +65,40 @@ pub struct WalFile {
     pub(super) first: Option<u64>,
     /// The index of the last entry. If the file has none, it is the index of the last entry before the file.
     pub(super) last: u64,
-    /// A manager that has fallen behind receives a snapshot instead of the entries that it missed, which leaves a gap.
-    /// Each item holds the indices of the entries before and after one gap.
-    pub(super) gaps: VecDeque<(u64, u64)>,
-    /// Index and term of each snapshot that the log records.
-    pub(super) snapshots: VecDeque<(u64, u64)>,
+    pub(super) gaps: VecDeque<Gap>,
+    /// The snapshots that the log records.
+    pub(super) snapshots: VecDeque<SnapshotName>,
     pub(super) state: Option<HardState>,
     /// The mutex allows the entries to be shrunk later, when all files together hold too much memory.
     encrypted: Mutex<EncryptedEntries>,
     max_held_bytes: u64,
-    /// If an encrypted log has unencrypted entries, the index of the first and their number.
-    pub(super) plain_entries: Option<(u64, u64)>,
+    pub(super) plain_entries: Option<PlainEntries>,
     is_encrypted: bool,
     newest_snapshot: u64,
     node: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Checksums {
+    pub(super) at_start: u32,
+    pub(super) at_end: u32,
+}
+
+/// A jump in the indexes of the entries. It occurs when a manager that has fallen behind receives a snapshot instead of
+/// the entries that it missed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Gap {
+    /// The index of the last entry before the gap.
+    pub(super) before: u64,
+    /// The index of the first entry after the gap.
+    pub(super) next: u64,
+}
+
+/// The unencrypted entries in a log that should be encrypted.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PlainEntries {
+    pub(super) first_index: u64,
+    pub(super) count: u64,
 }
 
 /// The state that Raft stores durably (its "hard state"), except for the node's vote.
@@ -87,7 +112,8 @@ pub(super) struct HardState {
 #[derive(Debug, Default)]
 pub(super) struct EncryptedEntries {
     pub(super) entries: VecDeque<EncryptedEntry>,
-    /// Number of shortened entries, which are the oldest.
+    /// The number of entries at the front that have been *shortened*. Such an entry keeps only its first bytes, which
+    /// are enough to test a key.
     shortened: usize,
     bytes: u64,
     /// The highest index among the entries that were dropped to save memory.
@@ -151,6 +177,7 @@ impl WalFile {
         self.metadata = Some(metadata);
         let mut fields = ProtobufFields(data);
         while let Ok(Some((field, value))) = fields.next() {
+            // Field 2 holds the ID of the node. It is only used for a fact, so an implausible value is ignored.
             if let (2, FieldValue::Bytes(node)) = (field, value)
                 && let Ok(node) = std::str::from_utf8(node)
                 && node.len() <= 64
@@ -175,7 +202,8 @@ impl WalFile {
         }
         // Type 0 is a normal entry, and types 1 and 2 are configuration changes. Only normal entries may be empty, so
         // an empty configuration change is a record whose type was altered.
-        if index == 0 || (entry_type > 0 && content.is_empty()) || entry_type > 2 {
+        let is_valid_type = entry_type == 0 || (entry_type <= 2 && !content.is_empty());
+        if index == 0 || !is_valid_type {
             return Err("invalid entry: no index, no content, or an unknown type".to_owned());
         }
 
@@ -184,7 +212,7 @@ impl WalFile {
             return Err(format!("entry {index} follows entry {previous}; those between them are missing"));
         }
         if index > self.last.saturating_add(1) {
-            push_newest(&mut self.gaps, (self.last, index));
+            push_newest(&mut self.gaps, Gap { before: self.last, next: index });
         }
 
         self.first = self.first.or(Some(index));
@@ -203,8 +231,8 @@ impl WalFile {
         match MaybeEncrypted::parse(content) {
             None => return Err(format!("content of entry {index} is not an encrypted record")),
             Some(MaybeEncrypted::Plain(_)) => {
-                let (first, count) = self.plain_entries.unwrap_or((index, 0));
-                self.plain_entries = Some((first, count.saturating_add(1)));
+                let plain = self.plain_entries.get_or_insert(PlainEntries { first_index: index, count: 0 });
+                plain.count = plain.count.saturating_add(1);
             }
             Some(content) => {
                 let mut entries = self.encrypted_entries();
@@ -227,7 +255,8 @@ impl WalFile {
                 _ => return Err("malformed hard state".to_owned()),
             }
         }
-        if self.state.is_some_and(|known| term < known.term || commit < known.commit) || term == 0 {
+        let went_back = self.state.is_some_and(|known| term < known.term || commit < known.commit);
+        if went_back || term == 0 {
             return Err("invalid hard state: its term is 0, or term or commit index went back".to_owned());
         }
         self.state = Some(HardState { term, commit });
@@ -246,11 +275,12 @@ impl WalFile {
             }
         }
         self.newest_snapshot = self.newest_snapshot.max(index);
-        push_newest(&mut self.snapshots, (index, term));
+        push_newest(&mut self.snapshots, SnapshotName { term, index });
         Ok(())
     }
 
-    /// Reports data after the end of the log, which the engine overwrites with zeros.
+    /// Reports data after the zeros that end the log. If that data shows that entries were lost, `self.end` is
+    /// corrected.
     fn check_hidden(&mut self, hidden: &HiddenRecords, result: &mut ProbeResult) {
         let last = self.last.max(self.newest_snapshot);
         let HiddenRecords { offset, last_index, commit, .. } = *hidden;
@@ -374,7 +404,7 @@ impl Probe for WalProbe {
                 file.end = FileEnd::Damaged;
                 result.add_fault(&code::RAFT_LOG_DAMAGED, 0, "metadata record at the start of the file is missing");
             }
-            file.checksums = initial_checksum.map(|initial| (initial, frames.checksum()));
+            file.checksums = initial_checksum.map(|initial| Checksums { at_start: initial, at_end: frames.checksum() });
         }
         file.check_name(initial_checksum, &mut result);
         file.add_facts(&mut result);
@@ -384,7 +414,7 @@ impl Probe for WalProbe {
 }
 
 /// Appends to the list, and drops its oldest item when it is full.
-fn push_newest(list: &mut VecDeque<(u64, u64)>, item: (u64, u64)) {
+fn push_newest<T>(list: &mut VecDeque<T>, item: T) {
     if list.len() >= MAX_KEPT {
         list.pop_front();
     }

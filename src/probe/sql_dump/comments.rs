@@ -6,7 +6,7 @@
 use super::dialect::Dialect;
 
 /// The length of the longest prefix that marks a comment as code: `M!` and six digits.
-const MAX_VERSION_BYTES: usize = 8;
+const MAX_PREFIX_BYTES: usize = 8;
 
 /// No server has this version, so a comment that requires it is never executed.
 const NO_VERSION: &[u8] = b"999999";
@@ -17,10 +17,10 @@ pub(super) struct Comment {
     /// Whether the bytes so far could be the prefix that marks the comment as code.
     may_be_code: bool,
     /// The part of that prefix that has been read.
-    version: Vec<u8>,
+    prefix: Vec<u8>,
     /// The number of enclosing comments that are still open.
-    outer: usize,
-    last: u8,
+    enclosing_comments: usize,
+    previous_byte: u8,
 }
 
 impl Comment {
@@ -35,33 +35,34 @@ impl Comment {
         let mut used = 0_usize;
         for byte in bytes {
             if self.may_be_code {
-                if self.is_version(*byte) {
-                    self.version.push(*byte);
+                if self.continues_prefix(*byte) {
+                    self.prefix.push(*byte);
                     used = used.saturating_add(1);
                     continue;
                 }
                 self.may_be_code = false;
-                if self.version.contains(&b'!') && !self.version.ends_with(NO_VERSION) {
+                let is_executed = self.prefix.contains(&b'!') && !self.prefix.ends_with(NO_VERSION);
+                if is_executed {
                     return (used, true);
                 }
             }
             used = used.saturating_add(1);
-            match (std::mem::replace(&mut self.last, *byte), *byte) {
-                (b'*', b'/') if self.outer == 0 => return (used, true),
-                (b'*', b'/') => self.outer = self.outer.saturating_sub(1),
-                (b'/', b'*') if self.can_nest => self.outer = self.outer.saturating_add(1),
+            match (std::mem::replace(&mut self.previous_byte, *byte), *byte) {
+                (b'*', b'/') if self.enclosing_comments == 0 => return (used, true),
+                (b'*', b'/') => self.enclosing_comments = self.enclosing_comments.saturating_sub(1),
+                (b'/', b'*') if self.can_nest => self.enclosing_comments = self.enclosing_comments.saturating_add(1),
                 _ => continue,
             }
             // The second character of a delimiter must not also begin another one, as it would in `/*/`.
-            self.last = 0;
+            self.previous_byte = 0;
         }
         (used, false)
     }
 
     /// Whether the byte continues the prefix of an executable comment, which is `!` or `M!` followed by digits.
-    fn is_version(&self, byte: u8) -> bool {
-        self.version.len() < MAX_VERSION_BYTES
-            && match self.version.as_slice() {
+    fn continues_prefix(&self, byte: u8) -> bool {
+        self.prefix.len() < MAX_PREFIX_BYTES
+            && match self.prefix.as_slice() {
                 [] => matches!(byte, b'!' | b'M'),
                 [b'M'] => byte == b'!',
                 _ => byte.is_ascii_digit(),

@@ -2,6 +2,9 @@
 //!
 //! Most dump programs open a dump with a fixed line and close it with another one, the *end marker*. A dump whose end
 //! marker is missing is truncated.
+//!
+//! A *message* is an error or warning of the dump program that ended up in the dump. A *routine* is a stored procedure,
+//! function or trigger of MySQL. A *cluster* is a whole PostgreSQL server with all its databases.
 
 use memchr::memmem;
 use veritar_archive::SqlProgram;
@@ -62,7 +65,8 @@ pub(super) struct DumpContents {
     has_data_part: bool,
     /// Whether the dump has more than the statements that `sqlite3` writes for an empty database.
     has_content: bool,
-    /// The key of a `\restrict` command whose `\unrestrict` has not been seen yet.
+    /// The key of a `\restrict` command that has not been lifted yet. A complete dump ends with the matching
+    /// `\unrestrict`.
     restriction: Option<Vec<u8>>,
     /// Whether the current lines are those of a routine or trigger of MySQL.
     is_in_routine: bool,
@@ -127,7 +131,8 @@ impl DumpContents {
         self.restored.has_rows |= rows > 0;
     }
 
-    fn begin(&mut self, marker: EndMarker, offset: u64) {
+    /// Handles a line that opens a dump. If its marker is still missing from an earlier dump, that dump is truncated.
+    fn expect_marker(&mut self, marker: EndMarker, offset: u64) {
         self.expects_marker = true;
         if self.missing_markers.contains(&marker) {
             self.restarted_at.get_or_insert(offset);
@@ -136,7 +141,7 @@ impl DumpContents {
         }
     }
 
-    fn end(&mut self, marker: EndMarker, offset: u64) {
+    fn add_marker(&mut self, marker: EndMarker, offset: u64) {
         self.ended_at = Some(offset);
         self.missing_markers.retain(|missing| *missing != marker);
     }
@@ -154,18 +159,21 @@ impl DumpContents {
             }
             DumpPart::Unfinished(start) => {
                 self.find_message(start, offset);
-                self.syntax.add_start(self.program, start, offset, true);
+                self.syntax.add_unfinished(self.program, start, offset);
             }
             DumpPart::Statement(start) => {
-                self.syntax.add_start(self.program, start, offset, false);
+                self.syntax.add_statement(self.program, start, offset);
                 self.has_statement = true;
                 self.find_message(start, offset);
                 self.add_definition(start);
                 match start.trim_ascii_end() {
-                    b"BEGIN TRANSACTION" if self.program == SqlProgram::Sqlite => self.begin(EndMarker::Commit, offset),
-                    b"COMMIT" => self.end(EndMarker::Commit, offset),
+                    b"BEGIN TRANSACTION" if self.program == SqlProgram::Sqlite => {
+                        self.expect_marker(EndMarker::Commit, offset)
+                    }
+                    b"COMMIT" => self.add_marker(EndMarker::Commit, offset),
                     b"ROLLBACK" if self.program == SqlProgram::Sqlite => {
-                        self.end(EndMarker::Commit, offset);
+                        self.add_marker(EndMarker::Commit, offset);
+                        // `sqlite3` ends a dump with this line instead of `COMMIT` if it could not read the database.
                         self.first_message.get_or_insert_with(|| (offset, quoted(b"ROLLBACK; -- due to errors")));
                     }
                     start => self.has_content |= !start.starts_with(b"PRAGMA "),
@@ -175,7 +183,7 @@ impl DumpContents {
                 self.restarted_at.get_or_insert(offset);
             }
             DumpPart::WrongRow(statement, row) => {
-                self.wrong_row.get_or_insert_with(|| (offset, format!("{}: {row}", table(statement))));
+                self.wrong_row.get_or_insert_with(|| (offset, format!("{}: {row}", describe_table(statement))));
             }
             DumpPart::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
         }
@@ -185,15 +193,15 @@ impl DumpContents {
     /// else is taken from the lines in [`add_line`](Self::add_line).
     pub(super) fn add_mysql_part(&mut self, part: &DumpPart<'_>, offset: u64) {
         match part {
-            DumpPart::Statement(start) => self.syntax.add_start(self.program, start, offset, false),
-            DumpPart::Unfinished(start) => self.syntax.add_start(self.program, start, offset, true),
+            DumpPart::Statement(start) => self.syntax.add_statement(self.program, start, offset),
+            DumpPart::Unfinished(start) => self.syntax.add_unfinished(self.program, start, offset),
             DumpPart::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
             _ => {}
         }
     }
 
     fn add_flaw(&mut self, statement: &[u8], offset: u64, flaw: Flaw) {
-        let table = table(statement);
+        let table = describe_table(statement);
         let problem = match flaw {
             Flaw::Values { values, expected } => format!("a row has {values} values, expected {expected}"),
             Flaw::LineEnd => "a row has no end".to_owned(),
@@ -208,11 +216,11 @@ impl DumpContents {
         match text {
             b"PostgreSQL database dump" => {
                 self.has_database = true;
-                self.begin(EndMarker::Database, offset);
+                self.expect_marker(EndMarker::Database, offset);
             }
-            b"PostgreSQL database cluster dump" => self.begin(EndMarker::Cluster, offset),
-            b"PostgreSQL database dump complete" => self.end(EndMarker::Database, offset),
-            b"PostgreSQL database cluster dump complete" => self.end(EndMarker::Cluster, offset),
+            b"PostgreSQL database cluster dump" => self.expect_marker(EndMarker::Cluster, offset),
+            b"PostgreSQL database dump complete" => self.add_marker(EndMarker::Database, offset),
+            b"PostgreSQL database cluster dump complete" => self.add_marker(EndMarker::Cluster, offset),
             _ => {
                 if let Some(version) = text.strip_prefix(b"Dumped from database version ") {
                     set_once(&mut self.server_version, first_word(version));
@@ -300,22 +308,22 @@ impl DumpContents {
             let marker = EndMarker::Variable(last_line);
             // `@OLD_X=@@X` saves the variable. Any other use of the name restores it.
             if rest.starts_with(b"=@@") {
-                self.begin(marker, offset);
+                self.expect_marker(marker, offset);
             } else {
-                self.end(marker, offset);
+                self.add_marker(marker, offset);
             }
         }
     }
 
     fn add_mysql_comment(&mut self, text: &[u8], offset: u64) {
         if text.starts_with(b"MySQL dump ") || text.starts_with(b"MariaDB dump ") {
-            self.begin(EndMarker::Mysql, offset);
+            self.expect_marker(EndMarker::Mysql, offset);
         } else if text.starts_with(b"Dump created by MySQL pump utility") {
-            self.begin(EndMarker::MysqlPump, offset);
+            self.expect_marker(EndMarker::MysqlPump, offset);
         } else if text.starts_with(b"Dump completed") {
-            self.end(EndMarker::Mysql, offset);
+            self.add_marker(EndMarker::Mysql, offset);
         } else if text.starts_with(b"Dump end time") {
-            self.end(EndMarker::MysqlPump, offset);
+            self.add_marker(EndMarker::MysqlPump, offset);
         } else if text.starts_with(b"Dumping data for table") {
             self.has_data_part = true;
         } else if text.starts_with(b"failed on view") {
@@ -361,7 +369,7 @@ impl DumpContents {
     }
 
     pub(super) fn add_bytes(&mut self, bytes: &[u8]) {
-        self.characters.find_replacement(bytes);
+        self.characters.find_question_mark(bytes);
     }
 
     /// Returns where a MySQL dump breaks off, or `None` if it ends after a statement. `tail` holds its last bytes.
@@ -457,7 +465,8 @@ impl DumpContents {
             return;
         }
 
-        // `mysqldump --tab` writes the rows of each table into another file, so their absence is no reason to warn.
+        // `mysqldump --tab` writes one file for the definition of each table, and another for its rows. So a MySQL dump
+        // with a single table and no section for rows is no reason to warn.
         let is_postgres = matches!(self.program, SqlProgram::PgDump | SqlProgram::PgDumpAll);
         let has_rows_elsewhere = !is_postgres && self.restored.tables == 1 && !self.has_data_part;
         if !has_rows_elsewhere {
@@ -466,14 +475,16 @@ impl DumpContents {
         self.characters.report(result);
     }
 
-    /// Adds the remaining faults and the facts. An error message within the dump is not reported if `has_messages`
-    /// says that messages before the dump have been reported already.
+    /// Adds the remaining faults and the facts. `has_messages` says that messages before the dump have been reported,
+    /// which makes a message within the dump redundant. Call this after `report_end` and `report_syntax`, because their
+    /// faults suppress some of these.
     pub(super) fn report(&self, has_messages: bool, result: &mut ProbeResult) {
         if !has_messages && let Some((offset, message)) = &self.first_message {
             let message = format!("SQL dump contains a message of the program that wrote it: {message}");
             result.add_fault(&code::SQL_MESSAGE, *offset, message);
         }
-        if self.program == SqlProgram::Sqlite && !self.has_content && result.faults().is_empty() {
+        let is_empty_sqlite = self.program == SqlProgram::Sqlite && !self.has_content;
+        if is_empty_sqlite && result.faults().is_empty() {
             let message = "no tables: the database is empty; sqlite3 makes an empty one if its path is wrong";
             result.add_fault(&code::SQLITE_NO_TABLE, None, message);
         }
@@ -505,7 +516,7 @@ impl DumpContents {
 struct CharsetCheck {
     has_small_charset: bool,
     has_utf8mb4_table: bool,
-    has_replacement: bool,
+    has_question_mark: bool,
 }
 
 impl CharsetCheck {
@@ -517,17 +528,18 @@ impl CharsetCheck {
             let set = set.strip_prefix(b"'").unwrap_or(set);
             self.has_small_charset |= !LARGE.iter().any(|large| set.starts_with(large));
         }
+        // The options of a table follow the closing bracket of its `CREATE TABLE`.
         self.has_utf8mb4_table |= line.starts_with(b")") && memmem::find(line, b"CHARSET=utf8mb4").is_some();
     }
 
-    fn find_replacement(&mut self, bytes: &[u8]) {
-        if !self.has_replacement && self.has_small_charset && self.has_utf8mb4_table {
-            self.has_replacement = memchr::memchr(b'?', bytes).is_some();
+    fn find_question_mark(&mut self, bytes: &[u8]) {
+        if !self.has_question_mark && self.has_small_charset && self.has_utf8mb4_table {
+            self.has_question_mark = memchr::memchr(b'?', bytes).is_some();
         }
     }
 
     fn report(&self, result: &mut ProbeResult) {
-        if self.has_replacement {
+        if self.has_question_mark {
             let message = "its tables are in utf8mb4, and `SET NAMES` gives it a smaller character set";
             result.add_fault(&code::DUMP_CHARACTERS, None, message);
         }
@@ -542,11 +554,13 @@ fn text_after<'a>(text: &'a [u8], marker: &[u8]) -> Option<&'a [u8]> {
 
 /// Describes the table of a `COPY` or `INSERT` for a message. Quoted text has been removed from `statement`, so a table
 /// with a quoted name is just "a table".
-fn table(statement: &[u8]) -> String {
+fn describe_table(statement: &[u8]) -> String {
     let mut words = statement.split(|byte| byte.is_ascii_whitespace() || *byte == b'(').filter(|word| !word.is_empty());
     let name = words.find(|word| ![&b"COPY"[..], b"INSERT", b"INTO"].contains(word));
+    // Removing a quoted name leaves only a part, as in `public.`, or the keyword that follows the name.
+    let is_complete_name = |name: &[u8]| !name.starts_with(b".") && !name.ends_with(b".") && name != b"VALUES";
     match name {
-        Some(name) if !name.starts_with(b".") && !name.ends_with(b".") && name != b"VALUES" => {
+        Some(name) if is_complete_name(name) => {
             format!("table {}", escaped_short(name))
         }
         _ => "a table".to_owned(),

@@ -19,42 +19,45 @@ pub(super) enum RowsEnd {
 
 pub(super) struct CopyReader {
     /// The last bytes of the statement.
-    end: Vec<u8>,
-    has_rows: bool,
+    statement_end: Vec<u8>,
+    /// Whether the statement contains [`FROM_STDIN`].
+    rows_follow: bool,
     /// The number of commas outside quotes. In a statement with a column list, this is the number of columns minus one.
     commas: u64,
-    has_list: bool,
+    has_column_list: bool,
     /// The start of the most recent statement.
     statement: Vec<u8>,
     /// Counts the columns of each row. It is `None` if the statement has options, which may change the row format.
-    rows: Option<CopyRows>,
+    column_check: Option<CopyRows>,
+    /// Finds the line that ends the rows.
     rows_end: StreamFinder,
+    /// Finds the first lines of another dump, which was appended to a truncated one.
     other_dump: StreamFinder,
     /// The number of line ends in all row data. Each table adds one for each row, and one for the line of its `COPY`
     /// statement.
     line_ends: u64,
-    tables_with_rows: u64,
+    finished_tables: u64,
 }
 
 impl CopyReader {
     pub(super) fn new() -> Self {
         Self {
-            end: Vec::new(),
-            has_rows: false,
+            statement_end: Vec::new(),
+            rows_follow: false,
             commas: 0,
-            has_list: false,
+            has_column_list: false,
             statement: Vec::new(),
-            rows: None,
+            column_check: None,
             rows_end: StreamFinder::new(b"\n\\."),
             other_dump: StreamFinder::new(b"\n--\n-- PostgreSQL database"),
             line_ends: 0,
-            tables_with_rows: 0,
+            finished_tables: 0,
         }
     }
 
     /// Returns the total number of rows in the tables that were read completely.
     pub(super) fn rows(&self) -> u64 {
-        self.line_ends.saturating_sub(self.tables_with_rows)
+        self.line_ends.saturating_sub(self.finished_tables)
     }
 
     /// The start of the last `COPY`.
@@ -65,28 +68,30 @@ impl CopyReader {
     /// Takes a piece of the statement outside of quotes.
     pub(super) fn add_code(&mut self, text: &[u8]) {
         self.commas = self.commas.saturating_add(to_u64(memchr_iter(b',', text).count()));
-        self.has_list |= text.contains(&b'(');
-        self.end.extend_from_slice(text);
-        self.has_rows |= self.end.windows(FROM_STDIN.len()).any(|words| words.eq_ignore_ascii_case(FROM_STDIN));
-        self.end.drain(..self.end.len().saturating_sub(FROM_STDIN.len()));
+        self.has_column_list |= text.contains(&b'(');
+        self.statement_end.extend_from_slice(text);
+        self.rows_follow |=
+            self.statement_end.windows(FROM_STDIN.len()).any(|words| words.eq_ignore_ascii_case(FROM_STDIN));
+        self.statement_end.drain(..self.statement_end.len().saturating_sub(FROM_STDIN.len()));
     }
 
     /// Ends the statement that starts with `statement`. Returns whether rows follow.
     pub(super) fn end_statement(&mut self, statement: &[u8]) -> bool {
-        let has_options = !self.end.eq_ignore_ascii_case(FROM_STDIN);
-        let columns = std::mem::take(&mut self.has_list).then(|| self.commas.saturating_add(1));
-        self.rows = (!has_options).then(|| CopyRows::after_statement(columns));
+        let has_options = !self.statement_end.eq_ignore_ascii_case(FROM_STDIN);
+        let columns = std::mem::take(&mut self.has_column_list).then(|| self.commas.saturating_add(1));
+        self.column_check = (!has_options).then(|| CopyRows::after_statement(columns));
         self.statement.clear();
         self.statement.extend_from_slice(statement);
-        self.end.clear();
-        let has_rows = std::mem::take(&mut self.has_rows);
-        if has_rows {
+        self.statement_end.clear();
+        let rows_follow = std::mem::take(&mut self.rows_follow);
+        if rows_follow {
+            // `commas` is kept, because `read_rows` needs it.
             self.rows_end.reset();
             self.other_dump.reset();
         } else {
             self.commas = 0;
         }
-        has_rows
+        rows_follow
     }
 
     /// Reads rows. Returns the number of bytes consumed and, if the rows end within them, how they end.
@@ -98,15 +103,15 @@ impl CopyReader {
         let used = other_dump.or(end).unwrap_or(bytes.len());
         let rows = bytes.get(..used).unwrap_or(bytes);
         self.line_ends = self.line_ends.saturating_add(to_u64(memchr_iter(b'\n', rows).count()));
-        if let Some(reader) = &mut self.rows {
+        if let Some(reader) = &mut self.column_check {
             reader.update(rows);
         }
         if other_dump.is_none() && end.is_none() {
             return (used, None);
         }
-        self.tables_with_rows = self.tables_with_rows.saturating_add(1);
+        self.finished_tables = self.finished_tables.saturating_add(1);
         self.commas = 0;
-        let wrong = self.rows.take().and_then(|rows| rows.wrong());
+        let wrong = self.column_check.take().and_then(|rows| rows.wrong());
         let end = match wrong {
             _ if other_dump.is_some() => RowsEnd::OtherDump,
             Some(row) => RowsEnd::WrongRow(row),

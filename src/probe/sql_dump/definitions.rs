@@ -1,8 +1,8 @@
 //! Detects stray text, such as an error message, inside a `CREATE TABLE` statement of a MySQL dump.
 //!
 //! MySQL writes each column definition on its own line, which ends with a comma. If a line has no such comma, the next
-//! line must continue the same definition. That next line is stray text if its first word is not one of
-//! [`CONTINUATIONS`].
+//! line must continue the same definition, so it must begin with one of the words in [`CONTINUATIONS`]. Any other word
+//! there is stray text.
 
 /// The types and attributes with which a hand-written column definition may continue on the next line.
 const CONTINUATIONS: &str = " ALWAYS AND AS ASCII AUTO_INCREMENT BIGINT BINARY BIT BLOB BOOL BOOLEAN BTREE BY BYTE CASCADE CASE CHAR CHARACTER \
@@ -23,13 +23,15 @@ const MAX_WORD_BYTES: usize = 32;
 pub(super) struct DefinitionLines {
     /// Whether the statement is a `CREATE TABLE`.
     is_active: bool,
+    /// The number of open brackets. The column definitions are at depth 1.
     depth: u64,
     /// The last byte other than white space.
     last: u8,
+    /// The current or most recent word, in upper case.
     word: Vec<u8>,
     is_in_word: bool,
     /// Whether the current line must continue a definition, and its first word has not been checked yet.
-    is_continued: bool,
+    expects_continuation: bool,
     is_wrong: bool,
 }
 
@@ -41,7 +43,8 @@ impl DefinitionLines {
         }
         for byte in text {
             if byte.is_ascii_alphanumeric() || *byte == b'_' {
-                if !std::mem::replace(&mut self.is_in_word, true) {
+                if !self.is_in_word {
+                    self.is_in_word = true;
                     self.word.clear();
                 }
                 if self.word.len() < MAX_WORD_BYTES {
@@ -54,12 +57,12 @@ impl DefinitionLines {
             match byte {
                 b'(' => self.depth = self.depth.saturating_add(1),
                 b')' => self.depth = self.depth.saturating_sub(1),
-                b'\n' => self.is_continued = self.depth == 1 && !matches!(self.last, b',' | b'('),
+                b'\n' => self.expects_continuation = self.depth == 1 && !matches!(self.last, b',' | b'('),
                 _ => {}
             }
             if !byte.is_ascii_whitespace() {
                 self.last = *byte;
-                self.is_continued = false;
+                self.expects_continuation = false;
             }
         }
     }
@@ -72,19 +75,28 @@ impl DefinitionLines {
             return;
         }
         self.end_word();
-        self.is_wrong |= self.is_continued && quote == b'`' && !is_listed(BEFORE_NAMES, &self.word);
-        self.is_continued = false;
+        // A line that begins with a quoted name defines a new column, unless the previous word asks for a name.
+        if self.expects_continuation && quote == b'`' {
+            self.is_wrong |= !is_listed(BEFORE_NAMES, &self.word);
+        }
+        self.expects_continuation = false;
         self.last = quote;
     }
 
-    /// Discards the last character, which has turned out to begin a comment. Any line may follow a comment.
+    /// Handles the start of a comment. Any line may follow a comment, so the reader continues as it does after a comma.
     pub(super) fn forget_last(&mut self) {
         self.last = b',';
-        self.is_continued = false;
+        self.expects_continuation = false;
     }
 
+    /// Ends the current word, and checks it if it is the first word of a line that must continue a definition.
     fn end_word(&mut self) {
-        if std::mem::take(&mut self.is_in_word) && std::mem::take(&mut self.is_continued) {
+        if !self.is_in_word {
+            return;
+        }
+        self.is_in_word = false;
+        if self.expects_continuation {
+            self.expects_continuation = false;
             let is_number = self.word.first().is_some_and(u8::is_ascii_digit);
             self.is_wrong |= !is_number && !is_listed(CONTINUATIONS, &self.word);
         }
@@ -96,6 +108,7 @@ impl DefinitionLines {
     }
 }
 
+/// Whether `word` is in `words`, a list in which each word has a space on both sides.
 fn is_listed(words: &str, word: &[u8]) -> bool {
     memchr::memmem::find(words.as_bytes(), &[b" ", word, b" "].concat()).is_some()
 }

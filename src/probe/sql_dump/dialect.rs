@@ -26,7 +26,8 @@ pub(super) fn find_special(bytes: &[u8]) -> Option<usize> {
     loop {
         let at = from.saturating_add(bytes.get(from..)?.iter().position(|byte| is_special(*byte))?);
         let around = bytes.get(at.saturating_sub(1)..at.saturating_add(2));
-        if !matches!(around, Some([b' ' | b',' | b'(', b'-', b'0'..=b'9'])) {
+        let is_minus_sign = matches!(around, Some([b' ' | b',' | b'(', b'-', b'0'..=b'9']));
+        if !is_minus_sign {
             return Some(at);
         }
         from = at.saturating_add(1);

@@ -13,30 +13,37 @@ pub(super) struct DollarQuote {
     matched: usize,
 }
 
+/// What a dollar sign has turned out to begin.
+pub(super) enum TagResult {
+    Tag,
+    /// Something else, such as the parameter `$1`.
+    NoTag,
+    NeedsMoreInput,
+}
+
 impl DollarQuote {
     /// Creates a reader for the text that follows the first dollar sign.
     pub(super) fn new() -> Self {
         Self { tag: vec![b'$'], matched: 0 }
     }
 
-    /// Reads the opening tag. Returns the number of bytes consumed, and whether they form a tag, or `None` if that
-    /// depends on further input. For example, `$1` is a parameter and not a tag.
-    pub(super) fn read_tag(&mut self, bytes: &[u8]) -> (usize, Option<bool>) {
+    /// Reads the opening tag. Returns the number of bytes consumed, and whether they form a tag.
+    pub(super) fn read_tag(&mut self, bytes: &[u8]) -> (usize, TagResult) {
         let mut used = 0_usize;
         for byte in bytes {
             let is_first = self.tag.len() == 1;
             if *byte == b'$' {
                 self.tag.push(b'$');
-                return (used.saturating_add(1), Some(true));
+                return (used.saturating_add(1), TagResult::Tag);
             }
             let is_leading_digit = is_first && byte.is_ascii_digit();
             if !is_in_name(*byte) || is_leading_digit || self.tag.len() >= MAX_TAG_BYTES {
-                return (used, Some(false));
+                return (used, TagResult::NoTag);
             }
             self.tag.push(*byte);
             used = used.saturating_add(1);
         }
-        (used, None)
+        (used, TagResult::NeedsMoreInput)
     }
 
     /// Reads the string. Returns the number of bytes consumed, and whether they end with the closing tag.

@@ -60,10 +60,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         has_word(settings, "end-marker", "none").and_then(|_| required_database(settings)).map(drop)
     },
     start: |input| {
-        let is_part = input.settings.contains_key("end-marker");
+        let is_one_of_several_files = input.settings.contains_key("end-marker");
         // The settings were checked with the rule.
         let required_database = required_database(input.settings).unwrap_or_default();
-        Box::new(SqlDumpProbe { is_part, required_database, ..SqlDumpProbe::default() })
+        Box::new(SqlDumpProbe { is_one_of_several_files, required_database, ..SqlDumpProbe::default() })
     },
 };
 
@@ -80,15 +80,17 @@ const MAX_QUOTED_BYTES: usize = 100;
 #[derive(Default)]
 pub(crate) struct SqlDumpProbe {
     /// Whether the file is one part of a dump in several files. Such parts have no end marker.
-    is_part: bool,
+    is_one_of_several_files: bool,
     required_database: Option<String>,
     bytes: u64,
+    /// The offset of the first NUL byte, which never occurs in a valid dump.
     nul_offset: Option<u64>,
+    /// The last [`TAIL_BYTES`] of the input so far.
     tail: Vec<u8>,
     /// The first bytes, until they are enough to recognise the program.
     head: Vec<u8>,
     dump: Option<Dump>,
-    is_unknown: bool,
+    is_unrecognised: bool,
 }
 
 /// A dump whose program is known.
@@ -121,22 +123,24 @@ struct LeadingMessages {
     /// Finds further messages of `pg_dump` in the dump itself.
     finder: StreamFinder,
     /// Whether messages also interrupt the dump itself.
-    are_inside: bool,
+    interrupt_dump: bool,
 }
 
 impl SqlDumpProbe {
     /// Creates a probe for one file of a dump that consists of several files.
     pub(crate) fn for_part() -> Self {
-        Self { is_part: true, ..Self::default() }
+        Self { is_one_of_several_files: true, ..Self::default() }
     }
 
-    /// Recognises the program by the first bytes. Returns false if it is unknown.
+    /// Recognises the program by the bytes in `head`, creates `self.dump` and passes these bytes to it. Returns false
+    /// if they are not the start of a dump.
     fn start(&mut self) -> bool {
         let head = std::mem::take(&mut self.head);
         let Some(start) = detect_sql_dump(&head) else {
-            self.is_unknown = true;
+            self.is_unrecognised = true;
             return false;
         };
+        // The dump itself begins after any messages. `start.offset` is `None` if they fill the whole head.
         let offset = start.offset.unwrap_or(head.len());
         let statements = StatementReader::new(start.program, to_u64(offset));
         let reader = match start.program {
@@ -144,17 +148,20 @@ impl SqlDumpProbe {
                 DumpReader::Statements(Box::new(statements))
             }
             program => {
-                // Triggers and procedures contain statements, and mydumper does not mark where they end.
-                let has_routines = self.is_part && memchr::memmem::find(&head, ROUTINE_SETTING).is_some();
-                let is_known = program != SqlProgram::Unknown && !has_ambiguous_bytes(&head) && !has_routines;
-                DumpReader::Lines(LineReader::new(to_u64(offset)), is_known.then(|| Box::new(statements)))
+                // Routines (triggers and procedures) contain semicolons of their own. The program mydumper does not
+                // mark where a routine ends, so a file with routines cannot be split into statements.
+                let has_routines =
+                    self.is_one_of_several_files && memchr::memmem::find(&head, ROUTINE_SETTING).is_some();
+                let can_split_statements =
+                    program != SqlProgram::Unknown && !has_ambiguous_bytes(&head) && !has_routines;
+                DumpReader::Lines(LineReader::new(to_u64(offset)), can_split_statements.then(|| Box::new(statements)))
             }
         };
         let messages = start.message.map(|message| LeadingMessages {
             first: quoted(message),
             is_from_dump_program: SqlProgram::from_message(message).is_some(),
             finder: StreamFinder::new(b"pg_dump: "),
-            are_inside: start.offset.is_none(),
+            interrupt_dump: start.offset.is_none(),
         });
         let is_utf8 = start.program == SqlProgram::PgDump && memchr::memmem::find(&head, UTF8_SETTING).is_some();
         let utf8 = is_utf8.then(|| Utf8Check::starting_at(to_u64(offset)));
@@ -187,9 +194,9 @@ impl Dump {
         }
         contents.add_bytes(bytes);
         if let Some(messages) = messages
-            && !messages.are_inside
+            && !messages.interrupt_dump
         {
-            messages.are_inside = messages.finder.find(bytes).is_some();
+            messages.interrupt_dump = messages.finder.find(bytes).is_some();
         }
     }
 
@@ -223,8 +230,9 @@ impl Dump {
         }
     }
 
-    /// Reports the messages before the dump. `mysql` stops at such a message. `psql` and `sqlite3` only lose the
-    /// first statement, which is a setting, so for their dumps the fault is a warning.
+    /// Reports the messages before the dump. A restore with `mysql` stops at such a message, which is an error. `psql`
+    /// and `sqlite3` take the message for a part of the first statement and skip both. That statement is only a
+    /// setting, so the fault is a warning, unless further messages interrupt the dump.
     fn report_messages(&self, result: &mut ProbeResult) {
         let Some(messages) = &self.messages else { return };
         let writer = if messages.is_from_dump_program { "its program" } else { "another program" };
@@ -232,7 +240,7 @@ impl Dump {
             matches!(self.contents.program(), SqlProgram::PgDump | SqlProgram::PgDumpAll | SqlProgram::Sqlite);
         result.push_fault(ContentFault {
             code: &code::SQL_MESSAGE,
-            severity: (skips_setting && !messages.are_inside).then_some(Severity::Warning),
+            severity: (skips_setting && !messages.interrupt_dump).then_some(Severity::Warning),
             message: format!("SQL dump starts with a message of {writer}: {}", messages.first),
             offset: Some(0),
         });
@@ -251,7 +259,7 @@ impl Probe for SqlDumpProbe {
         if let Some(dump) = &mut self.dump {
             return dump.update(bytes);
         }
-        if self.is_unknown {
+        if self.is_unrecognised {
             return;
         }
         let missing = SQL_HEAD_BYTES.saturating_sub(self.head.len());
@@ -275,12 +283,12 @@ impl Probe for SqlDumpProbe {
             );
         }
         if self.bytes == 0 {
-            if !self.is_part {
+            if !self.is_one_of_several_files {
                 result.add_fault(&code::SQL_TRUNCATED, None, "SQL dump is truncated: it is empty");
             }
             return result;
         }
-        if self.dump.is_none() && !self.is_unknown {
+        if self.dump.is_none() && !self.is_unrecognised {
             self.start();
         }
         let Some(dump) = &mut self.dump else {
@@ -302,8 +310,9 @@ impl Probe for SqlDumpProbe {
         let contents = &dump.contents;
         // NUL bytes and messages inside a dump break its structure, so the errors that follow from them are omitted.
         let is_explained =
-            self.nul_offset.is_some() || dump.messages.as_ref().is_some_and(|messages| messages.are_inside);
+            self.nul_offset.is_some() || dump.messages.as_ref().is_some_and(|messages| messages.interrupt_dump);
         if !is_explained {
+            // A syntax error can swallow the end marker. The dump is then not truncated, although no marker was seen.
             let is_end_hidden = contents.hides_end(&self.tail, self.bytes.saturating_sub(to_u64(self.tail.len())));
             if !is_end_hidden {
                 contents.report_end(cutoff, last_message(&self.tail), &mut result);
@@ -317,7 +326,7 @@ impl Probe for SqlDumpProbe {
         {
             result.add_fault(&code::SQL_NO_DATABASE, None, format!("the dump does not have the database {name}"));
         }
-        if self.is_part {
+        if self.is_one_of_several_files {
             result.retain_faults(|fault| fault.code != &code::SQL_NO_END);
         } else {
             contents.report_usefulness(&mut result);

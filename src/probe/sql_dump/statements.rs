@@ -2,6 +2,10 @@
 //!
 //! This needs a state machine, because strings, function bodies and the rows of `COPY` may contain anything, including
 //! semicolons and end markers. Only the start of each statement is kept, without its quoted text.
+//!
+//! An *end marker* is the comment with which a program ends a complete dump. *Code* is the text outside of quotes and
+//! comments. A *flaw* is an error within a statement, such as a row with too few values. *Routines* are MySQL's stored
+//! procedures and triggers.
 
 use memchr::{memchr, memchr2, memchr3};
 use veritar_archive::SqlProgram;
@@ -12,7 +16,7 @@ use super::copy::{CopyReader, RowsEnd};
 use super::cutoff::Cutoff;
 use super::definitions::DefinitionLines;
 use super::dialect::{Dialect, find_special};
-use super::dollar_quotes::{DollarQuote, is_in_name};
+use super::dollar_quotes::{DollarQuote, TagResult, is_in_name};
 use super::stream_finder::StreamFinder;
 use super::values::{Flaw, StatementValues};
 use crate::postgres::WrongRow;
@@ -62,8 +66,9 @@ enum State {
     DollarQuoted,
     /// The rows of `COPY`, up to a line with `\.`.
     Rows,
-    /// The routines of a MySQL dump, from a `DELIMITER` command to the next `DELIMITER ;`. `may_end` is set right after
-    /// those words. The routines end there unless a second semicolon follows, as in `DELIMITER ;;`.
+    /// The routines of a MySQL dump. They contain semicolons, so the dump switches to another delimiter before them, as
+    /// in `DELIMITER ;;`, and back with `DELIMITER ;`. Both commands begin alike. `may_end` is set right after
+    /// `DELIMITER ;`, where the next byte decides which of the two it is.
     Routines {
         may_end: bool,
     },
@@ -215,7 +220,8 @@ impl StatementReader {
                 State::Quoted { end: byte }
             }
             b'\'' => {
-                // A doubled quote continues the previous string. Otherwise, PostgreSQL only has escapes in `E'…'`.
+                // A doubled quote continues the previous string, so `has_escapes` keeps its value. A new string only
+                // has backslash escapes in PostgreSQL's form `E'…'`, where the `E` does not end a longer word.
                 if last != b'\'' {
                     self.has_escapes =
                         self.dialect == Dialect::Postgres && matches!(last, b'e' | b'E') && !is_in_name(before);
@@ -242,10 +248,12 @@ impl StatementReader {
             // This ends a comment whose content MySQL executes.
             b'/' if last == b'*' && self.dialect == Dialect::Mysql => return self.forget_last(),
             b'\\' if self.dialect == Dialect::Postgres && self.statement.is_empty() => State::Line { is_command: true },
-            b';' => match self.end_statement([before, last] == *b"R ", report) {
-                Some(state) => state,
-                None => return,
-            },
+            b';' => {
+                // These are the last two bytes of `DELIMITER `.
+                let follows_delimiter_word = [before, last] == *b"R ";
+                let Some(state) = self.end_statement(follows_delimiter_word, report) else { return };
+                state
+            }
             _ => return self.add_to_statement(&[byte], offset),
         };
         self.enter(state, offset);
@@ -256,20 +264,24 @@ impl StatementReader {
         State::Quoted { end }
     }
 
-    /// Ends the statement at a semicolon. `is_delimiter` says that the semicolon follows `R `, as in `DELIMITER ;`.
-    /// Returns the next state if rows or routines follow.
-    fn end_statement(&mut self, is_delimiter: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<State> {
-        let starts =
-            |words: &[u8]| self.statement.get(..words.len()).is_some_and(|start| start.eq_ignore_ascii_case(words));
-        if self.dialect == Dialect::Postgres && self.values.is_in_bracket() && starts(b"CREATE RULE ") {
+    /// Ends the statement at a semicolon. Returns the next state if rows or routines follow. `follows_delimiter_word`
+    /// says that the semicolon may be the one in `DELIMITER ;`.
+    fn end_statement(
+        &mut self,
+        follows_delimiter_word: bool,
+        report: &mut impl FnMut(DumpPart<'_>, u64),
+    ) -> Option<State> {
+        let starts = |words: &[u8]| starts_ignoring_case(&self.statement, words);
+        let is_rule = self.dialect == Dialect::Postgres && starts(b"CREATE RULE ");
+        if is_rule && self.values.is_in_bracket() {
             // A rule encloses several commands in brackets, so this semicolon does not end the statement.
             return None;
         }
 
-        let has_delimiter = self.dialect == Dialect::Mysql && starts(b"DELIMITER ");
+        let is_delimiter_command = self.dialect == Dialect::Mysql && starts(b"DELIMITER ");
         let has_wrong_line = std::mem::take(&mut self.definitions).is_wrong();
         let mut flaw = self.values.end(self.is_insert);
-        if has_delimiter {
+        if is_delimiter_command {
             flaw = None;
         } else if flaw.is_none() && has_wrong_line {
             flaw = Some(Flaw::Definition);
@@ -285,9 +297,9 @@ impl StatementReader {
         self.flaw_offset = None;
         self.is_copy = false;
         self.is_insert = false;
-        if has_delimiter {
+        if is_delimiter_command {
             self.routines_end.reset();
-            return Some(State::Routines { may_end: is_delimiter });
+            return Some(State::Routines { may_end: follows_delimiter_word });
         }
         has_rows.then_some(State::Rows)
     }
@@ -305,28 +317,27 @@ impl StatementReader {
         self.state_offset = offset;
     }
 
+    /// Passes code to the checks, keeps the start of the statement, and recognises `COPY` and `INSERT` by it.
     fn add_to_statement(&mut self, text: &[u8], offset: u64) {
         self.values.add_code(text);
         self.definitions.add_code(text);
-        let known = self.statement.len();
-        if known >= MAX_START_BYTES && !self.is_copy {
+        let kept_bytes = self.statement.len();
+        if kept_bytes >= MAX_START_BYTES && !self.is_copy {
             return;
         }
 
         let untrimmed_bytes = text.len();
-        let text = if known == 0 { text.trim_ascii_start() } else { text };
-        let missing = MAX_START_BYTES.saturating_sub(known);
+        let text = if kept_bytes == 0 { text.trim_ascii_start() } else { text };
+        let missing = MAX_START_BYTES.saturating_sub(kept_bytes);
         if missing > 0 {
             self.statement.extend_from_slice(text.get(..missing).unwrap_or(text));
-            if known < LONGEST_WORD_BYTES {
-                let starts = |word: &[u8]| {
-                    self.statement.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word))
-                };
+            if kept_bytes < LONGEST_WORD_BYTES {
+                let starts = |word: &[u8]| starts_ignoring_case(&self.statement, word);
                 self.is_copy = self.dialect == Dialect::Postgres && starts(b"COPY ");
                 self.is_insert = starts(b"INSERT ") || starts(b"REPLACE ");
             }
         }
-        if known == 0 {
+        if kept_bytes == 0 {
             self.statement_offset = offset.saturating_add(to_u64(untrimmed_bytes.saturating_sub(text.len())));
         }
         if self.is_copy {
@@ -388,7 +399,8 @@ impl StatementReader {
         };
         let text = bytes.get(..found.unwrap_or(bytes.len())).unwrap_or_default();
         self.values.add_quoted(text);
-        if self.has_crlf && self.is_insert && self.changed_value.is_none() && text.contains(&b'\n') {
+        let is_value_in_converted_dump = self.has_crlf && self.is_insert;
+        if is_value_in_converted_dump && self.changed_value.is_none() && text.contains(&b'\n') {
             self.changed_value = Some(self.state_offset);
         }
         let Some(at) = found else { return bytes.len() };
@@ -404,14 +416,14 @@ impl StatementReader {
     }
 
     fn read_tag(&mut self, bytes: &[u8]) -> usize {
-        let (used, is_tag) = self.dollar_quote.read_tag(bytes);
-        match is_tag {
-            Some(true) => self.state = State::DollarQuoted,
-            Some(false) => {
+        let (used, result) = self.dollar_quote.read_tag(bytes);
+        match result {
+            TagResult::Tag => self.state = State::DollarQuoted,
+            TagResult::NoTag => {
                 self.state = State::Code;
                 self.recent = [b' ', b'$'];
             }
-            None => {}
+            TagResult::NeedsMoreInput => {}
         }
         used
     }
@@ -445,6 +457,10 @@ impl StatementReader {
         self.state = State::Routines { may_end: end.is_some() };
         end.unwrap_or(bytes.len())
     }
+}
+
+fn starts_ignoring_case(text: &[u8], prefix: &[u8]) -> bool {
+    text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
 
 #[cfg(test)]

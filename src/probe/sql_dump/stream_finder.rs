@@ -26,6 +26,7 @@ impl StreamFinder {
             None => self.finder.find(bytes).map(|start| start.saturating_add(length)),
         };
 
+        // Keep the last `max_tail` bytes of the input. A shorter piece has already been appended to `tail` in full.
         if found.is_some() {
             self.tail.clear();
         } else if let Some(end) = bytes.len().checked_sub(max_tail).and_then(|start| bytes.get(start..)) {

@@ -1,5 +1,7 @@
 //! Finds the first syntax error at which a restore would stop. The usual causes are a message that another program
 //! wrote into the dump, and a lost part of the dump.
+//!
+//! The *end marker* is the comment with which a program ends a complete dump.
 
 use memchr::{memchr, memmem};
 use veritar_archive::SqlProgram;
@@ -23,17 +25,28 @@ struct SyntaxError {
 }
 
 impl SyntaxCheck {
-    /// Checks how a statement starts.
-    pub(super) fn add_start(&mut self, program: SqlProgram, start: &[u8], offset: u64, is_unfinished: bool) {
+    /// Checks how a complete statement starts.
+    pub(super) fn add_statement(&mut self, program: SqlProgram, start: &[u8], offset: u64) {
+        self.check_start(program, start, offset, false);
+    }
+
+    /// Checks how a last statement without a semicolon starts.
+    pub(super) fn add_unfinished(&mut self, program: SqlProgram, start: &[u8], offset: u64) {
         // The dump may be truncated after the first character of a comment.
-        let is_truncated_comment = is_unfinished && matches!(start, b"-" | b"/");
-        if self.error.is_none() && !is_truncated_comment && !program.begins_statement(start) {
+        let is_truncated_comment = matches!(start, b"-" | b"/");
+        if !is_truncated_comment {
+            self.check_start(program, start, offset, true);
+        }
+    }
+
+    fn check_start(&mut self, program: SqlProgram, start: &[u8], offset: u64, is_unfinished: bool) {
+        if self.error.is_none() && !program.begins_statement(start) {
             self.error = Some(SyntaxError { offset, problem: describe(start), is_unfinished });
         }
     }
 
-    /// Checks a `psql` command, given without its backslash. If the `COPY` statement is lost, `psql` takes the `\N` and
-    /// `\.` in its rows for commands.
+    /// Checks a `psql` command, given without its backslash. The rows of `COPY` contain `\N` for null and end with
+    /// `\.`. Either one appearing as a command shows that the `COPY` statement before the rows is lost.
     pub(super) fn add_command(&mut self, command: &[u8], offset: u64) {
         if matches!(command, [b'.' | b'N', ..]) {
             self.add(offset, || ROWS_OUTSIDE_COPY.to_owned());
@@ -66,8 +79,9 @@ impl SyntaxCheck {
         self.error.as_ref().zip(marker).is_some_and(|(error, marker)| error.offset < marker)
     }
 
-    /// Reports the error. `end` is the offset of the end marker if the dump is complete. An error after the end marker
-    /// is only a warning, because that text is not part of the dump.
+    /// Reports the error. `end` is the offset of the end marker if the dump is complete, and `is_end_hidden` is the
+    /// result of [`Self::hides_end`]. An error after the end marker is only a warning, because that text is not part of
+    /// the dump.
     pub(super) fn report(&self, end: Option<u64>, is_end_hidden: bool, result: &mut ProbeResult) {
         let Some(error) = &self.error else { return };
         let is_after_end = end.is_some_and(|end| error.offset > end);

@@ -2,6 +2,8 @@
 //!
 //! If part of a dump is lost, the halves of two different rows are joined. The result usually has the wrong number of
 //! values, or unbalanced brackets.
+//!
+//! For example, `INSERT INTO t (a, b) VALUES (1, 2), (3, 4)` has a list of columns and two rows, each with two values.
 
 use memchr::{memchr_iter, memchr2};
 use veritar_core::to_u64;
@@ -25,12 +27,14 @@ pub(super) enum Flaw {
 #[derive(Debug, Default)]
 pub(super) struct StatementValues {
     /// Hash of everything before the first bracket, which names the table.
-    table: u64,
+    table_hash: u64,
     has_bracket: bool,
+    /// The number of open brackets.
     depth: u64,
+    /// The number of commas directly inside the current outermost bracket.
     commas: u64,
     /// The last bytes outside brackets, in lower case and without white space. They reveal the keyword `values`.
-    last: [u8; 7],
+    recent: [u8; 7],
     /// Whether the values in the current bracket are counted. That applies to rows and to the list of columns.
     counts_values: bool,
     rows: RowsState,
@@ -42,7 +46,7 @@ pub(super) struct StatementValues {
     /// The first flaw in rows.
     flaw: Option<Flaw>,
     has_stray_bracket: bool,
-    /// The table of the previous `INSERT`, and the number of values in each of its rows.
+    /// The table hash of the previous `INSERT`, and the number of values in each of its rows.
     previous: Option<(u64, u64)>,
 }
 
@@ -71,21 +75,7 @@ impl StatementValues {
         let mut rest = text;
         while let Some((byte, after)) = rest.split_first() {
             if self.depth > 0 {
-                let end = memchr2(b'(', b')', rest);
-                let (inside, bracket) = end.and_then(|end| rest.split_at_checked(end)).unwrap_or((rest, &[]));
-                if self.depth == 1 {
-                    self.commas = self.commas.saturating_add(to_u64(memchr_iter(b',', inside).count()));
-                }
-                let Some((bracket, after)) = bracket.split_first() else { return };
-                if *bracket == b'(' {
-                    self.depth = self.depth.saturating_add(1);
-                } else {
-                    self.depth = self.depth.saturating_sub(1);
-                    if self.depth == 0 {
-                        self.end_bracket();
-                    }
-                }
-                rest = after;
+                rest = self.read_to_next_bracket(rest);
                 continue;
             }
             if *byte == b'(' {
@@ -98,13 +88,35 @@ impl StatementValues {
         }
     }
 
+    /// Reads code inside brackets, up to and including the next bracket. Returns the rest of `text`.
+    #[inline]
+    fn read_to_next_bracket<'t>(&mut self, text: &'t [u8]) -> &'t [u8] {
+        let end = memchr2(b'(', b')', text);
+        let (inside, from_bracket) = end.and_then(|end| text.split_at_checked(end)).unwrap_or((text, &[]));
+        if self.depth == 1 {
+            self.commas = self.commas.saturating_add(to_u64(memchr_iter(b',', inside).count()));
+        }
+
+        let Some((bracket, rest)) = from_bracket.split_first() else { return &[] };
+        if *bracket == b'(' {
+            self.depth = self.depth.saturating_add(1);
+        } else {
+            self.depth = self.depth.saturating_sub(1);
+            if self.depth == 0 {
+                self.end_bracket();
+            }
+        }
+        rest
+    }
+
     /// Takes a piece of a text in quotes.
     pub(super) fn add_quoted(&mut self, text: &[u8]) {
         if !self.has_bracket {
-            text.iter().for_each(|byte| self.add_to_name(*byte));
+            text.iter().for_each(|byte| self.add_to_table_hash(*byte));
         }
         if self.depth == 0 {
-            self.last = [0; 7];
+            self.recent = [0; 7];
+            // One quote stands for the whole text, so that a string between two rows is noticed.
             self.add_after_row(b'\'');
         }
     }
@@ -117,8 +129,8 @@ impl StatementValues {
     /// Discards the last character, which has turned out to be part of a comment delimiter.
     pub(super) fn forget_last(&mut self) {
         if self.depth == 0 {
-            self.last.rotate_right(1);
-            self.last[0] = 0;
+            self.recent.rotate_right(1);
+            self.recent[0] = 0;
             self.after_row.pop();
         }
     }
@@ -127,9 +139,9 @@ impl StatementValues {
         self.add_after_row(byte);
         if !byte.is_ascii_whitespace() {
             self.has_stray_bracket |= byte == b')';
-            self.add_to_name(byte);
-            self.last.rotate_left(1);
-            self.last[6] = byte.to_ascii_lowercase();
+            self.add_to_table_hash(byte);
+            self.recent.rotate_left(1);
+            self.recent[6] = byte.to_ascii_lowercase();
         }
     }
 
@@ -144,21 +156,21 @@ impl StatementValues {
         }
     }
 
-    fn add_to_name(&mut self, byte: u8) {
+    fn add_to_table_hash(&mut self, byte: u8) {
         if !self.has_bracket {
-            self.table = (self.table ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
+            self.table_hash = (self.table_hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
         }
     }
 
     fn begin_bracket(&mut self) {
         let is_first = !std::mem::replace(&mut self.has_bracket, true);
         if is_first {
-            let previous = self.previous.filter(|(table, _)| *table == self.table);
+            let previous = self.previous.filter(|(table, _)| *table == self.table_hash);
             self.expected = previous.map(|(_, values)| values);
         }
         if self.rows == RowsState::Reading && self.after_row.trim_ascii_end() != b"," {
             self.end_rows();
-        } else if self.rows == RowsState::NotStarted && self.last.ends_with(b"values") {
+        } else if self.rows == RowsState::NotStarted && self.recent.ends_with(b"values") {
             self.rows = RowsState::Reading;
         }
         self.counts_values = is_first || self.rows == RowsState::Reading;
@@ -175,7 +187,7 @@ impl StatementValues {
     }
 
     fn end_bracket(&mut self) {
-        self.last = [0; 7];
+        self.recent = [0; 7];
         if !self.counts_values {
             return;
         }
@@ -194,7 +206,7 @@ impl StatementValues {
         }
         let ended = std::mem::take(self);
         if is_insert {
-            self.previous = ended.expected.map(|values| (ended.table, values));
+            self.previous = ended.expected.map(|values| (ended.table_hash, values));
         }
 
         if is_insert && ended.flaw.is_some() {

@@ -2,6 +2,11 @@
 //!
 //! This finds the same structural errors as `PRAGMA integrity_check`. Each page is visited at most once, so a cycle
 //! cannot cause an endless loop.
+//!
+//! Each table and index is a B-tree, with a *root* page, *interior* pages and *leaves*. The *schema* is the table that
+//! lists the roots. A long row continues in a chain of *overflow* pages, and unused pages are on the *freelist*. A
+//! database with *auto-vacuum* can move its pages, and keeps a *pointer map* with the parent of each page for that
+//! purpose.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,8 +30,7 @@ enum PageUse {
 }
 
 impl PageUse {
-    /// The pointer map of a database with auto-vacuum records the use and the parent of each page. Returns the entry
-    /// that it must have for a page with this use: a type code and the parent page.
+    /// Returns the entry that the pointer map must have for a page with this use: a type code and the parent page.
     fn map_entry(self, parent: u32) -> (u8, u32) {
         match self {
             Self::Root => (1, 0),
@@ -65,8 +69,8 @@ struct TreeWalk<'o> {
     root: u32,
     /// The name of the table or index, for messages.
     owner: &'o str,
-    /// Whether the tree must have table pages or index pages. If it is `None`, the root page decides.
-    expects_table: Option<bool>,
+    /// True if the tree must have table pages, and false for index pages. With `None`, the root page decides.
+    expects_table_pages: Option<bool>,
     /// The depth of the first leaf. All other leaves must have the same depth.
     leaf_depth: Option<u32>,
     /// Checks the order of the keys across pages. It is created at the first leaf.
@@ -111,14 +115,14 @@ pub(super) struct DatabaseCheck<'a> {
 }
 
 /// Describes why a page cannot be part of a tree, or returns `None` if it can.
-fn tree_page_problem(page: PageInfo, expects_table: Option<bool>, depth: u32) -> Option<String> {
+fn tree_page_problem(page: PageInfo, expects_table_pages: Option<bool>, depth: u32) -> Option<String> {
     if let Some(error) = page.error {
         return Some(error.to_string());
     }
     let has_expected_type =
-        matches!(page.page_type, PageType::Tree { is_table, .. } if expects_table == Some(is_table));
+        matches!(page.page_type, PageType::Tree { is_table, .. } if expects_table_pages == Some(is_table));
     if !has_expected_type {
-        let expected = if expects_table == Some(false) { "an index" } else { "a table" };
+        let expected = if expects_table_pages == Some(false) { "an index" } else { "a table" };
         return Some(format!("not a page of {expected}"));
     }
     // Only the root page can be empty.
@@ -137,6 +141,7 @@ impl<'a> DatabaseCheck<'a> {
         let SchemaTotals { tables, rows, mut largest_root, unknown_roots } = self.check_schema_objects(&schema);
         self.check_freelist();
 
+        // These trees can only be recognised now, after all known trees and the freelist have marked their pages.
         for root in self.unreferenced_trees(unknown_roots) {
             largest_root = largest_root.max(root);
             self.check_tree(root, "table or index", None);
@@ -255,6 +260,7 @@ impl<'a> DatabaseCheck<'a> {
             return None;
         }
 
+        // `largest_root` is only set in a database with a pointer map. The map has no entry for page 1.
         let has_entry = self.header.largest_root > 0 && number > 1;
         if has_entry && self.reader.map_entry(self.header, number) != page_use.map_entry(parent) {
             let message = format!("{owner}: the pointer map has a wrong entry for page {number}");
@@ -265,13 +271,13 @@ impl<'a> DatabaseCheck<'a> {
 
     /// Visits the pages of a table or index in the order of their rows.
     ///
-    /// `expects_table` says which type of page is expected. If it is `None`, the root page decides, because a table
-    /// `WITHOUT ROWID` is stored like an index.
-    fn check_tree(&mut self, root: u32, owner: &str, expects_table: Option<bool>) -> TreeSummary {
+    /// `expects_table_pages` is true for a tree of table pages, and false for one of index pages. With `None`, the root
+    /// page decides. That is needed because a table `WITHOUT ROWID` is stored like an index.
+    fn check_tree(&mut self, root: u32, owner: &str, expects_table_pages: Option<bool>) -> TreeSummary {
         let mut walk = TreeWalk {
             root,
             owner,
-            expects_table,
+            expects_table_pages,
             leaf_depth: None,
             order: None,
             steps: vec![TreeStep::Page { number: root, parent: 1, depth: 0 }],
@@ -286,7 +292,8 @@ impl<'a> DatabaseCheck<'a> {
         walk.summary
     }
 
-    /// Checks that a key of an interior page follows the keys of the child page before it.
+    /// Checks a key that separates two children of an interior page. It must not sort before the keys of the first
+    /// child.
     fn check_separating_key(&mut self, walk: &mut TreeWalk<'_>, key: i64) {
         if let Some(order) = &mut walk.order
             && !order.accepts_bound(key)
@@ -300,13 +307,13 @@ impl<'a> DatabaseCheck<'a> {
         let owner = walk.owner;
         let page_use = if depth == 0 { PageUse::Root } else { PageUse::Child };
         let Some(page) = self.visit(number, owner, page_use, parent) else { return };
-        if walk.expects_table.is_none()
+        if walk.expects_table_pages.is_none()
             && page.error.is_none()
             && let PageType::Tree { is_table, .. } = page.page_type
         {
-            walk.expects_table = Some(is_table);
+            walk.expects_table_pages = Some(is_table);
         }
-        if let Some(problem) = tree_page_problem(page, walk.expects_table, depth) {
+        if let Some(problem) = tree_page_problem(page, walk.expects_table_pages, depth) {
             return self.fault(&code::SQLITE_TREE, number, format!("{owner}, page {number}: {problem}"));
         }
         let PageType::Tree { is_table, is_leaf } = page.page_type else { return };

@@ -1,4 +1,8 @@
 //! Parses the database header, the first 100 bytes of the file.
+//!
+//! A database consists of pages, numbered from 1. Each table and index is a tree with a *root page*, and unused pages
+//! are on the *freelist*. With *auto-vacuum*, SQLite moves pages to shrink the file. It then keeps a *pointer map*,
+//! which records the parent of each page.
 
 use thiserror::Error;
 use veritar_archive::is_sqlite;
@@ -36,6 +40,7 @@ pub(super) struct DatabaseHeader {
     pub(super) page_bytes: usize,
     /// The size of a page without the bytes at its end that are reserved for extensions.
     pub(super) usable_bytes: usize,
+    /// Whether the database uses a write-ahead log instead of a rollback journal.
     pub(super) is_wal: bool,
     /// The number of pages. It is `None` if the last writer was older than SQLite 3.7 and did not update the field. The
     /// size of the file applies then.
@@ -43,9 +48,9 @@ pub(super) struct DatabaseHeader {
     /// First page of the freelist; 0 without one.
     pub(super) freelist: u32,
     pub(super) free_pages: u32,
-    /// The highest number of any root page if auto-vacuum is on, and otherwise 0. Only a database with auto-vacuum has
-    /// a pointer map, which records the parent of each page.
+    /// The highest number of any root page if auto-vacuum is on, and otherwise 0.
     pub(super) largest_root: u32,
+    /// Whether auto-vacuum only runs on request.
     pub(super) is_incremental: bool,
     pub(super) encoding: Encoding,
     /// Every change of the schema increments this number.
@@ -115,6 +120,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<DatabaseHeader, HeaderError> {
     if byte(READ_VERSION_AT) > 2 {
         return Err(HeaderError::Version(byte(READ_VERSION_AT)));
     }
+    // These three settings were meant to be tunable, but the format fixes their values.
     if bytes.get(PAYLOAD_FRACTIONS_AT) != Some(&[64, 32, 32]) {
         return Err(HeaderError::Fractions);
     }
@@ -162,12 +168,12 @@ impl DatabaseHeader {
     /// Locates the pointer map entry of page `number`, which must be at least 2. Returns the number of the map page,
     /// and how many map pages come before it.
     ///
-    /// The first map page is page 2. Each map page describes the pages that follow it. The map has no entries for its
-    /// own pages.
+    /// The first map page is page 2. Each map page forms a group with the pages that it describes, which follow it
+    /// directly. If a map page would fall on the lock page, it moves to the next page.
     pub(super) fn map_page(&self, number: u32) -> (u32, u32) {
-        let group = self.map_entries().saturating_add(1);
-        let index = number.saturating_sub(2).checked_div(group).unwrap_or_default();
-        let page = index.saturating_mul(group).saturating_add(2);
+        let pages_per_group = self.map_entries().saturating_add(1);
+        let index = number.saturating_sub(2).checked_div(pages_per_group).unwrap_or_default();
+        let page = index.saturating_mul(pages_per_group).saturating_add(2);
         (if page == self.lock_page() { page.saturating_add(1) } else { page }, index)
     }
 

@@ -32,7 +32,8 @@ impl JournalReader {
         let (start, rest) = bytes.split_at_checked(missing_magic).unwrap_or_default();
         content.extend_from_slice(start);
 
-        // With `journal_mode = PERSIST`, SQLite ends a transaction by erasing the header. The rest can be large.
+        // With `journal_mode = PERSIST`, SQLite ends a transaction by erasing the header and leaves the rest of the
+        // file. That rest is irrelevant and can be large, so it is not buffered.
         if !content.starts_with(MAGIC) {
             return;
         }
@@ -105,6 +106,7 @@ fn parse(bytes: &[u8]) -> Option<DatabaseLog> {
             if page_number == 0 || checksum != page_checksum(content, nonce) {
                 return journal;
             }
+            // If a page occurs twice, the first copy is the original.
             log.pages.entry(page_number).or_insert_with(|| content.to_vec());
             at = end.saturating_add(4);
             if records != UNKNOWN_COUNT {
@@ -118,9 +120,9 @@ fn parse(bytes: &[u8]) -> Option<DatabaseLog> {
 
 /// Adds every 200th byte of the page to `nonce`, going backwards from the end.
 fn page_checksum(page: &[u8], nonce: u32) -> u32 {
-    let first = page.len().saturating_sub(CHECKSUM_STEP);
-    let bytes = page.iter().take(first.saturating_add(1)).rev().step_by(CHECKSUM_STEP);
+    let highest_offset = page.len().saturating_sub(CHECKSUM_STEP);
+    let bytes = page.iter().take(highest_offset.saturating_add(1)).rev().step_by(CHECKSUM_STEP);
     // SQLite stops before it reaches offset 0.
-    let count = first.div_ceil(CHECKSUM_STEP);
+    let count = highest_offset.div_ceil(CHECKSUM_STEP);
     bytes.take(count).fold(nonce, |sum, byte| sum.wrapping_add(u32::from(*byte)))
 }

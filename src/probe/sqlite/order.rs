@@ -1,4 +1,6 @@
 //! Checks that keys are sorted, either within one page or across a whole tree.
+//!
+//! SQLite stores each table and index as a B-tree of pages. The key of a table is its row ID, an integer.
 
 use std::cmp::Ordering;
 
@@ -18,7 +20,7 @@ impl KeyOrder {
         Self { is_table, previous: None, direction: is_table.then_some(Ordering::Less) }
     }
 
-    /// Whether `key` may follow the previous one.
+    /// Returns whether `key` may follow the previous key, and remembers it for the next call.
     pub(super) fn accepts(&mut self, key: i64) -> bool {
         match self.previous.replace(key).map(|previous| previous.cmp(&key)) {
             None => true,
@@ -27,8 +29,8 @@ impl KeyOrder {
         }
     }
 
-    /// Like [`Self::accepts`], but `key` may also equal the previous key. An upper bound of a page is often its last
-    /// key.
+    /// Like [`Self::accepts`], but `key` may also equal the previous key. Use this for the upper bound of a page, which
+    /// often repeats the last key in that page.
     pub(super) fn accepts_bound(&mut self, key: i64) -> bool {
         self.previous == Some(key) || self.accepts(key)
     }

@@ -3,6 +3,11 @@
 //! A page's real role is only known once the whole file has been read, so each page is parsed as the type that it
 //! appears to be. A tree page has a header, an array of cell pointers, and the cells. Each cell holds a row (its
 //! payload), a reference to a child page, or both.
+//!
+//! Each table and index is a tree. Its *interior* pages have children, and its *leaves* have none. A long payload
+//! continues in a chain of *overflow* pages. Unused space between the cells is a *free block*, or counts as *fragmented
+//! bytes* if it is too small for one. Unused pages are listed in *freelist trunk* pages. The *schema* is the table that
+//! lists all others.
 
 use thiserror::Error;
 use veritar_core::{be_u16, be_u32, to_u64, to_usize};
@@ -25,7 +30,8 @@ const INTERIOR_HEADER_BYTES: usize = 12;
 const MAX_PAYLOAD_BYTES: u64 = 0x7FFF_FFFF;
 /// The space that the smallest cell or free block takes.
 const MIN_BLOCK_BYTES: usize = 4;
-/// The number of rows that are kept because they look like schema rows. Rows of any table can look like that.
+/// The most rows that are kept as possible schema rows. While a page is parsed, it is unknown which table it belongs
+/// to, so every row that looks like a schema row is kept.
 const MAX_SCHEMA_ROWS: usize = 1 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -80,8 +86,8 @@ pub(super) struct PageInfo {
     pub(super) next: u32,
     pub(super) cells: u16,
     /// The start of this page's range in [`PageContents`]: in `references` for a tree page, or else in `free_pages`.
-    first: u32,
-    count: u16,
+    range_start: u32,
+    range_length: u16,
     /// The first and last key: row IDs in a table page, and values of [`record::index_key`] in an index page.
     pub(super) keys: Option<(i64, i64)>,
 }
@@ -118,6 +124,7 @@ pub(super) struct PageContents {
 impl PageContents {
     pub(super) fn parse(&mut self, page: &[u8], number: u32, header: &DatabaseHeader) -> PageInfo {
         let page = page.get(..header.usable_bytes).unwrap_or(page);
+        // Page 1 begins with the header of the database.
         let start = if number == 1 { header::BYTES } else { 0 };
         let mut info = PageInfo { next: be_u32(page, 0), ..PageInfo::default() };
         if number > 1 && self.parse_free_pages(page, header, &mut info) {
@@ -125,10 +132,10 @@ impl PageContents {
         }
         if let Some(tree) = PageType::of_tree(page.get(start)) {
             info.page_type = tree;
-            info.first = u32::try_from(self.references.len()).unwrap_or(u32::MAX);
+            info.range_start = u32::try_from(self.references.len()).unwrap_or(u32::MAX);
             info.error = self.parse_tree_page(page, start, number, header, &mut info).err();
-            let references = self.references.len().saturating_sub(to_usize(info.first));
-            info.count = u16::try_from(references).unwrap_or(u16::MAX);
+            let references = self.references.len().saturating_sub(to_usize(info.range_start));
+            info.range_length = u16::try_from(references).unwrap_or(u16::MAX);
         }
         info
     }
@@ -138,7 +145,9 @@ impl PageContents {
     fn parse_free_pages(&mut self, page: &[u8], header: &DatabaseHeader, info: &mut PageInfo) -> bool {
         let last = header.page_count.unwrap_or(u32::MAX);
         let count = to_usize(be_u32(page, 4));
-        if info.next > last || count > (page.len() / 4).saturating_sub(2) {
+        // All fields have four bytes, and the first two are not page numbers of the list.
+        let max_count = (page.len() / 4).saturating_sub(2);
+        if info.next > last || count > max_count {
             return false;
         }
         let numbers = page.get(8..).unwrap_or_default().chunks_exact(4).take(count).map(|number| be_u32(number, 0));
@@ -147,8 +156,8 @@ impl PageContents {
         }
 
         info.page_type = PageType::FreePages;
-        info.first = u32::try_from(self.free_pages.len()).unwrap_or(u32::MAX);
-        info.count = u16::try_from(count).unwrap_or(u16::MAX);
+        info.range_start = u32::try_from(self.free_pages.len()).unwrap_or(u32::MAX);
+        info.range_length = u16::try_from(count).unwrap_or(u16::MAX);
         self.free_pages.extend(numbers);
         true
     }
@@ -174,9 +183,9 @@ impl PageContents {
             let cell = layout.cell_at(page, offset, cells_start, index)?;
             self.blocks.push((offset, offset.saturating_add(cell.bytes)));
 
-            let key = if is_table { Some(cell.key) } else { record::index_key(cell.local) };
+            let key = if is_table { Some(cell.key) } else { record::index_key(cell.local_payload) };
             self.add_references(&cell, key, is_leaf);
-            if layout.has_payload() && !record::is_consistent(cell.local, cell.payload_bytes) {
+            if layout.has_payload() && !record::is_consistent(cell.local_payload, cell.payload_bytes) {
                 return Err(PageError::Record(index));
             }
             if let Some(key) = key {
@@ -186,7 +195,7 @@ impl PageContents {
                 info.add_key(key);
             }
             if is_table && is_leaf && self.schema_rows.len() <= MAX_SCHEMA_ROWS {
-                self.schema_rows.extend(record::schema_row(number, cell.local, header.encoding));
+                self.schema_rows.extend(record::schema_row(number, cell.local_payload, header.encoding));
             }
         }
         if !is_leaf {
@@ -209,13 +218,15 @@ impl PageContents {
     /// Checks that the cells and free blocks do not overlap, and that the gaps between them add up to the number of
     /// fragmented bytes in the page header.
     fn check_space(&mut self, page: &[u8], start: usize, cells_start: usize) -> Result<(), PageError> {
+        // The free blocks form a list in ascending order. Each starts with the offset of the next and its own size.
         let mut offset = usize::from(be_u16(page, start.saturating_add(FIRST_FREE_BLOCK_AT)));
         while offset > 0 {
             let next = usize::from(be_u16(page, offset));
             let bytes = usize::from(be_u16(page, offset.saturating_add(2)));
             let end = offset.saturating_add(bytes);
             let is_ordered = next == 0 || next >= end.saturating_add(MIN_BLOCK_BYTES);
-            if offset < cells_start || bytes < MIN_BLOCK_BYTES || end > page.len() || !is_ordered {
+            let is_in_cell_area = offset >= cells_start && end <= page.len();
+            if !is_in_cell_area || bytes < MIN_BLOCK_BYTES || !is_ordered {
                 return Err(PageError::FreeBlocks);
             }
             self.blocks.push((offset, end));
@@ -246,6 +257,7 @@ impl PageContents {
         names.map(|name| name.len()).fold(size_of_val(self.schema_rows.as_slice()), usize::saturating_add)
     }
 
+    /// Whether there were more possible schema rows than could be kept.
     pub(super) fn has_dropped_rows(&self) -> bool {
         self.schema_rows.len() > MAX_SCHEMA_ROWS
     }
@@ -294,8 +306,8 @@ fn locate_cells(page: &[u8], start: usize, cell_count: u16, is_leaf: bool) -> Re
 }
 
 fn range<T>(items: &[T], page: PageInfo) -> &[T] {
-    let rest = items.get(to_usize(page.first)..);
-    rest.and_then(|rest| rest.get(..usize::from(page.count))).unwrap_or_default()
+    let rest = items.get(to_usize(page.range_start)..);
+    rest.and_then(|rest| rest.get(..usize::from(page.range_length))).unwrap_or_default()
 }
 
 struct Cell<'p> {
@@ -305,7 +317,7 @@ struct Cell<'p> {
     key: i64,
     payload_bytes: u64,
     /// The part of the payload before the overflow pages.
-    local: &'p [u8],
+    local_payload: &'p [u8],
     overflow: u32,
     overflow_pages: u32,
 }
@@ -359,8 +371,8 @@ impl CellLayout {
     /// Parses the cell at the start of `bytes`. Returns `None` if it extends past the end of the page.
     fn parse<'p>(&self, bytes: &'p [u8]) -> Option<Cell<'p>> {
         let (child, rest) = if self.is_leaf { (0, bytes) } else { (be_u32(bytes, 0), bytes.get(4..)?) };
-        let (payload_bytes, rest) = if self.has_payload() { number(rest)? } else { (0, rest) };
-        let (key, rest) = if self.is_table { number(rest)? } else { (0, rest) };
+        let (payload_bytes, rest) = if self.has_payload() { split_varint(rest)? } else { (0, rest) };
+        let (key, rest) = if self.is_table { split_varint(rest)? } else { (0, rest) };
         if payload_bytes > MAX_PAYLOAD_BYTES {
             return None;
         }
@@ -379,7 +391,7 @@ impl CellLayout {
             child,
             key: i64::from_ne_bytes(key.to_ne_bytes()),
             payload_bytes,
-            local,
+            local_payload: local,
             overflow,
             overflow_pages: u32::try_from(overflow_bytes.div_ceil(self.bytes_per_overflow_page)).unwrap_or(u32::MAX),
         })
@@ -400,7 +412,7 @@ impl CellLayout {
 }
 
 /// A variable-length integer, and the bytes after it.
-fn number(bytes: &[u8]) -> Option<(u64, &[u8])> {
+fn split_varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
     let (value, length) = varint(bytes)?;
     Some((value, bytes.get(length..)?))
 }

@@ -1,5 +1,8 @@
 //! Defines the evidence that the probe `sqlite` keeps of a database or a log, so that the two can be checked together
 //! later.
+//!
+//! A *log* is a sidecar file, `DATABASE-wal` or `DATABASE-journal`, with pages that SQLite applies when it opens the
+//! database.
 
 use veritar_core::Limits;
 

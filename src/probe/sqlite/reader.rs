@@ -1,4 +1,8 @@
 //! Reads a database as it streams by, and keeps a few dozen bytes for each page.
+//!
+//! The database is an SQLite file. A *log* is a sidecar file with newer or older versions of some of its pages. Two
+//! kinds of page hold no data: the pages of the *pointer map*, which records the parent of each page, and the *lock
+//! page* at 1 GiB, which SQLite reserves for file locks.
 
 use veritar_core::{Limits, be_u32, to_u64, to_usize};
 
@@ -43,7 +47,8 @@ impl DatabaseReader {
             };
 
             // A complete page is parsed in place, without a copy.
-            if self.partial.is_empty() && needed > header::BYTES && rest.len() >= needed {
+            let is_at_page_start = self.header.is_some() && self.partial.is_empty();
+            if is_at_page_start && rest.len() >= needed {
                 let (page, others) = rest.split_at_checked(needed).unwrap_or_default();
                 self.take_page(page);
                 rest = others;
@@ -82,11 +87,10 @@ impl DatabaseReader {
 
     fn take_page(&mut self, page: &[u8]) {
         let Some(Ok(header)) = &self.header else { return };
-        let references = to_u64(self.contents.len());
-        if to_u64(self.pages.len()) >= self.max_pages
-            || references > self.max_pages.saturating_mul(2).saturating_add(MIN_REFERENCES)
-            || self.contents.has_dropped_rows()
-        {
+        let max_references = self.max_pages.saturating_mul(2).saturating_add(MIN_REFERENCES);
+        let has_too_many_pages = to_u64(self.pages.len()) >= self.max_pages;
+        let has_too_many_references = to_u64(self.contents.len()) > max_references;
+        if has_too_many_pages || has_too_many_references || self.contents.has_dropped_rows() {
             self.is_limit_reached = true;
             return;
         }
@@ -136,7 +140,8 @@ impl DatabaseReader {
         }
         let info = if header.is_map_page(number) {
             let bytes = to_usize(header.map_entries()).saturating_mul(MAP_ENTRY_BYTES);
-            let start = to_usize(header.map_page(number).1).saturating_mul(bytes);
+            let (_, maps_before) = header.map_page(number);
+            let start = to_usize(maps_before).saturating_mul(bytes);
             let end = start.saturating_add(bytes).min(self.pointer_map.len());
             self.pointer_map.splice(start.min(end)..end, page.iter().copied().take(bytes));
             PageInfo::default()

@@ -2,6 +2,9 @@
 //!
 //! A record starts with a header, which holds its own size and a serial type for each column. The serial type encodes
 //! the type and size of the value. The values follow the header.
+//!
+//! A long record starts in a page of its table and continues in *overflow* pages. The functions here only see the first
+//! part, which is called `local`. The *schema* is the table that describes all tables and indexes.
 
 use veritar_core::{to_u64, to_usize};
 
@@ -55,7 +58,7 @@ pub(super) fn index_key(local: &[u8]) -> Option<i64> {
     let value = local.get(to_usize(header_bytes)..)?;
     match serial_type {
         NULL => Some(i64::MIN),
-        // The next arm drops the two lowest bits of every integer. That turns both 0 and 1 into 0.
+        // These two types stand for the integers 0 and 1. Both become 0 when two bits are dropped, as below.
         ZERO | ONE => Some(0),
         1..=6 => {
             let value = value.get(..to_usize(value_bytes(serial_type)))?;
@@ -94,8 +97,8 @@ pub(super) struct SchemaRow {
     pub(super) object_type: ObjectType,
     /// The name, or `None` if it continues in an overflow page. That happens with long names in pages of 512 bytes.
     pub(super) name: Option<Box<str>>,
-    /// For an index that has an entry for every row, the name of its table. It is `None` for a partial index, and if
-    /// the statement could not be read.
+    /// For an index that has an entry for every row, the name of its table. It is `None` for a partial index, which
+    /// covers only the rows that match a condition. It is also `None` if the SQL of the index could not be read.
     pub(super) indexed_table: Option<Box<str>>,
     /// Whether this is known to be an ordinary table. A table `WITHOUT ROWID` is stored like an index instead.
     pub(super) has_row_ids: bool,
@@ -146,10 +149,10 @@ pub(super) fn schema_row(page: u32, local: &[u8], encoding: Encoding) -> Option<
 
     let sql = sql.map(|sql| decode(sql, encoding).to_ascii_lowercase());
     // A simple search for keywords is enough. If a column name happens to contain one, a check is merely skipped.
-    let lacks = |word: &str| sql.as_ref().is_some_and(|sql| !sql.contains(word));
+    let certainly_lacks = |word: &str| sql.as_ref().is_some_and(|sql| !sql.contains(word));
     // Only partial indexes have a WHERE clause.
-    let covers_all_rows = lacks("where");
-    let has_row_ids = object_type == ObjectType::Table && lacks("without");
+    let covers_all_rows = certainly_lacks("where");
+    let has_row_ids = object_type == ObjectType::Table && certainly_lacks("without");
 
     let text = |text: Option<&[u8]>| text.map(|text| decode(text, encoding).into_boxed_str());
     let indexed_table = if object_type == ObjectType::Index && covers_all_rows { text(*table) } else { None };

@@ -2,6 +2,8 @@
 //!
 //! The log has a header, followed by frames that each hold one page. Only the last version of each page is kept, so a
 //! long log that rewrites the same pages needs little memory.
+//!
+//! The last frame of a transaction *commits* it. SQLite ignores the frames of a transaction that was not committed.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +40,7 @@ pub(super) struct WalReader {
     partial: Vec<u8>,
     /// The running checksum of the header and all frames so far.
     checksum: Checksum,
-    /// The result of all committed transactions.
+    /// The combined changes of all committed transactions, or `Ok(None)` before the first commit.
     committed: Result<Option<DatabaseLog>, LogTooLarge>,
     /// The pages of the current transaction. Exceeding the limit only becomes an error if the transaction is committed.
     pending: Result<BTreeMap<u32, Vec<u8>>, LogTooLarge>,
@@ -71,11 +73,14 @@ impl WalReader {
 
             let mut unit = std::mem::take(&mut self.partial);
             unit.extend_from_slice(part);
-            let format = match self.state {
+            let next_format = match self.state {
                 State::Frames(format) => self.take_frame(&unit, format),
                 _ => self.take_header(&unit),
             };
-            self.state = format.map_or(State::Ended, State::Frames);
+            self.state = match next_format {
+                Some(format) => State::Frames(format),
+                None => State::Ended,
+            };
             unit.clear();
             self.partial = unit;
         }
@@ -123,6 +128,7 @@ impl WalReader {
         if page_count > 0 {
             self.commit(format.page_bytes, page_count);
         }
+        // Once the committed pages exceed the limit, there is no point in reading on.
         self.committed.is_ok().then_some(format)
     }
 
