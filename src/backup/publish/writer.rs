@@ -160,10 +160,28 @@ impl Write for ArchiveWriter {
     }
 }
 
-/// Copies the code or kind of an error, because [`io::Error`] is not `Clone`.
+/// Copies an error, because [`io::Error`] is not `Clone`. An error without an OS error code, such as that of an object
+/// store, keeps its kind and its message.
 fn copy_error(error: &io::Error) -> io::Error {
     match error.raw_os_error() {
         Some(errno) => io::Error::from_raw_os_error(errno),
-        None => error.kind().into(),
+        None => io::Error::new(error.kind(), error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copied_error_keeps_its_kind_code_and_message() {
+        let from_store = io::Error::new(io::ErrorKind::PermissionDenied, "the access key has expired");
+        let from_disk = io::Error::from_raw_os_error(libc::ENOSPC);
+        for error in [from_store, from_disk] {
+            let copy = copy_error(&error);
+            assert_eq!(copy.kind(), error.kind());
+            assert_eq!(copy.raw_os_error(), error.raw_os_error());
+            assert_eq!(copy.to_string(), error.to_string());
+        }
     }
 }
