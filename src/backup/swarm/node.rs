@@ -1,7 +1,7 @@
 //! Reads the identity of a node from its Swarm directory, and checks whether an engine or another backup is using that
 //! directory.
 
-use std::fs::{File, TryLockError};
+use std::fs::{File, Metadata, TryLockError};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -83,13 +83,10 @@ impl NodeDirectory {
 
     /// Returns the process ID of the engine. It is found through the lock that a running engine holds on its task
     /// database.
-    pub(super) fn engine_process(&self) -> Option<String> {
-        let inode = std::fs::metadata(self.path.join("worker/tasks.db")).ok()?.ino();
+    pub(super) fn engine_process(&self) -> Option<u32> {
+        let database = std::fs::metadata(self.path.join("worker/tasks.db")).ok()?;
         let locks = std::fs::read_to_string("/proc/locks").ok()?;
-        // A line looks like `7: FLOCK ADVISORY WRITE 1234 fe:00:10068452 0 EOF`. Its fifth field is the process ID, and
-        // the sixth ends with the inode number.
-        let lock = locks.lines().find(|line| line.contains(&format!(":{inode} ")))?;
-        lock.split_whitespace().nth(4).map(str::to_owned)
+        lock_holder(&locks, &database)
     }
 
     /// Waits until no engine uses the directory, because a stop command can return before the engine has ended.
@@ -114,6 +111,46 @@ impl NodeDirectory {
             Ok(()) | Err(TryLockError::Error(_)) => Ok(()),
         }
     }
+}
+
+/// Returns the ID of the process that holds a lock on `file`. `locks` is the content of `/proc/locks`.
+fn lock_holder(locks: &str, file: &Metadata) -> Option<u32> {
+    let is_on_file = |lock: &FileLock| {
+        // An inode number is only unique within one device. On btrfs and overlayfs, however, `/proc/locks` and `stat`
+        // report different devices for the same file. The open files of the process then show which file is meant.
+        lock.inode == file.ino() && (lock.device == file.dev() || has_open(lock.process, file))
+    };
+    let lock = locks.lines().filter_map(FileLock::parse).find(is_on_file)?;
+    Some(lock.process)
+}
+
+/// A lock that a process holds on a file.
+struct FileLock {
+    process: u32,
+    device: u64,
+    inode: u64,
+}
+
+impl FileLock {
+    /// Parses a line of `/proc/locks`, such as `7: FLOCK ADVISORY WRITE 1234 fe:00:10068452 0 EOF`. Returns `None` for
+    /// a process that only waits for a lock, whose line has an additional field `->`.
+    fn parse(line: &str) -> Option<Self> {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [_number, _kind, _mode, _access, process, file, _start, _end] = fields[..] else { return None };
+
+        let mut numbers = file.split(':');
+        let major = u32::from_str_radix(numbers.next()?, 16).ok()?;
+        let minor = u32::from_str_radix(numbers.next()?, 16).ok()?;
+        let inode = numbers.next()?.parse().ok()?;
+        Some(Self { process: process.parse().ok()?, device: rustix::fs::makedev(major, minor), inode })
+    }
+}
+
+/// Returns whether a process is known to have `file` open.
+fn has_open(process: u32, file: &Metadata) -> bool {
+    let Ok(descriptors) = std::fs::read_dir(format!("/proc/{process}/fd")) else { return false };
+    let mut open_files = descriptors.flatten().filter_map(|descriptor| std::fs::metadata(descriptor.path()).ok());
+    open_files.any(|open| open.dev() == file.dev() && open.ino() == file.ino())
 }
 
 fn certificate_path(directory: &Path) -> PathBuf {
@@ -148,4 +185,42 @@ fn read_secret(path: &Path) -> Result<Secret, BackupError> {
         Ok(Secret::new(std::mem::take(&mut *bytes)))
     };
     read().map_err(|error| unreadable(path, &error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Linux never assigns a process ID above 2^22.
+    const NO_PROCESS: u32 = 5_000_000;
+
+    #[test]
+    fn the_holder_of_a_real_lock_is_found() {
+        let file = tempfile::tempfile().unwrap();
+        let holder = || lock_holder(&std::fs::read_to_string("/proc/locks").unwrap(), &file.metadata().unwrap());
+        assert_eq!(holder(), None);
+        file.lock().unwrap();
+        assert_eq!(holder(), Some(std::process::id()));
+    }
+
+    /// The format of the lines is described in `proc_locks(5)`.
+    #[test]
+    fn a_lock_on_another_device_needs_the_file_to_be_open() {
+        let file = tempfile::tempfile().unwrap();
+        let metadata = file.metadata().unwrap();
+        let (major, minor) = (rustix::fs::major(metadata.dev()), rustix::fs::minor(metadata.dev()));
+        let lock = |process: u32, minor: u32| {
+            format!("FLOCK  ADVISORY  WRITE {process} {major:02x}:{minor:02x}:{} 0 EOF", metadata.ino())
+        };
+
+        let other_device = format!("1: {}\n", lock(NO_PROCESS, minor + 1));
+        assert_eq!(lock_holder(&other_device, &metadata), None);
+        let waiting = format!("2: -> {}\n", lock(NO_PROCESS + 1, minor));
+        let held = format!("2: {}\n", lock(NO_PROCESS + 2, minor));
+        assert_eq!(lock_holder(&[other_device, waiting, held].concat(), &metadata), Some(NO_PROCESS + 2));
+
+        // As on btrfs, the device differs, but this process has the file open.
+        let on_btrfs = format!("1: {}\n", lock(std::process::id(), minor + 1));
+        assert_eq!(lock_holder(&on_btrfs, &metadata), Some(std::process::id()));
+    }
 }
