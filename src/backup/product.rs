@@ -30,7 +30,8 @@ pub fn rules_for(product: &str, id: &str) -> bool {
 }
 
 /// A product that can be backed up. The methods are called in the order [`inspect`](Self::inspect),
-/// [`plan`](Self::plan), [`write_archive`](Self::write_archive), [`clean_up`](Self::clean_up).
+/// [`plan`](Self::plan), [`create_data`](Self::create_data), [`write_archive`](Self::write_archive),
+/// [`clean_up`](Self::clean_up).
 pub trait Product: Send {
     /// Returns the product's name on the command line, such as `swarm`. The name also selects the rule sets
     /// ([`rules_for`]).
@@ -51,6 +52,13 @@ pub trait Product: Send {
     /// Returns the steps that [`write_archive`](Self::write_archive) will take, escaped and without secrets. If
     /// [`inspect`](Self::inspect) did not succeed, the steps are described in general terms.
     fn plan(&self) -> Vec<PlannedStep>;
+
+    /// Creates the data before the archive is written, for a product that only then knows what kind of data it has.
+    /// Returns the suffix that replaces [`Inspection::suffix`], or `None` to keep that suffix. If creating the data
+    /// fails, [`write_archive`](Self::write_archive) returns the error.
+    fn create_data(&mut self, _context: &BackupContext) -> Option<String> {
+        None
+    }
 
     /// Writes the whole archive to `out`. Any service that this method stops is restarted before it returns. A failed
     /// restart is reported to [`BackupContext::add_error`].

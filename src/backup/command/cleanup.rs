@@ -25,6 +25,7 @@ pub(super) struct Cleanup {
 }
 
 /// A path that did not exist before the command, and that [`Cleanup::finish`] tries to delete.
+#[derive(Debug)]
 pub(super) struct PendingRemoval {
     path: PathBuf,
     observed: Result<AbsentPath, Doubt>,

@@ -133,7 +133,12 @@ pub fn back_up(
     match lock_and_inspect(product, options, context, &mut result.receipt) {
         Ok(mut inspected) => {
             match prepare(&mut inspected, options, context, &mut result) {
-                Ok(prepared) => run(product, options, context, secrets, &mut inspected, prepared, &mut result),
+                Ok(mut prepared) => {
+                    if let Some(suffix) = product.create_data(context) {
+                        change_suffix(suffix, &mut inspected, &mut prepared, options, context, &mut result.receipt);
+                    }
+                    run(product, options, context, secrets, &mut inspected, prepared, &mut result);
+                }
                 Err(error) => result.errors.push(error),
             }
             delete_expired(&mut inspected, options, &mut result);
@@ -230,6 +235,8 @@ fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetDirect
 struct PreparedBackup {
     archive: PendingArchive,
     writer: ArchiveWriter,
+    /// The digests that `writer` computes.
+    writer_hashes: HashAlgorithms,
     encoding: ArchiveEncoding,
     verified: VerifiedBytes,
     verify: VerifyOptions,
@@ -282,7 +289,7 @@ fn prepare(
         verify.previous_bytes = receipt.comparable_bytes(previous);
         receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
     }
-    Ok(PreparedBackup { archive, writer, encoding, verified, verify })
+    Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify })
 }
 
 /// Returns the receipt of the latest archive that still exists and has a comparable size. The verifier compares the new
@@ -313,6 +320,37 @@ fn create_archive(
     }
 }
 
+/// Gives the archive another suffix while it is still empty. An upload to an object store cannot be renamed, so the
+/// archive is created again. If that fails, the first name is kept, because a wrong suffix is better than no backup.
+fn change_suffix(
+    suffix: String,
+    inspected: &mut InspectedBackup,
+    prepared: &mut PreparedBackup,
+    options: &BackupOptions,
+    context: &BackupContext,
+    receipt: &mut Receipt,
+) {
+    let InspectedBackup { inspection, directory, .. } = inspected;
+    if inspection.suffix.as_ref() == Some(&suffix) {
+        return;
+    }
+    inspection.suffix = Some(suffix);
+
+    let new_name = options.file_name(&inspection.name, inspection, &prepared.encoding);
+    let first_name = std::mem::replace(&mut receipt.archive, new_name);
+    match create_archive(directory, receipt, inspection, &prepared.encoding, prepared.writer_hashes, options, context) {
+        Ok((archive, writer)) => {
+            // These assignments drop the first archive, which removes it.
+            prepared.writer = writer;
+            prepared.archive = archive;
+        }
+        Err(error) => {
+            receipt.archive = first_name;
+            receipt.add_warning(format!("the suffix of the archive does not match its content: {error}"));
+        }
+    }
+}
+
 /// Writes and verifies the archive. Then publishes it if it passed, and otherwise keeps or discards it.
 fn run(
     product: &mut dyn Product,
@@ -324,7 +362,7 @@ fn run(
     result: &mut BackupResult,
 ) {
     let InspectedBackup { directory, series, pruner, inspection: Inspection { format, .. } } = inspected;
-    let PreparedBackup { mut archive, writer, encoding, verified, verify } = prepared;
+    let PreparedBackup { mut archive, writer, encoding, verified, verify, .. } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
     let stream_options =
