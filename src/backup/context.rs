@@ -1,6 +1,9 @@
 //! Provides [`BackupContext`], which products use to run commands, report progress and notice a stop request.
 //!
 //! Every command is reported while it runs and recorded for the receipt.
+//!
+//! A *product* is a thing that can be backed up, such as Docker Swarm. The *receipt* is the JSON file that describes
+//! the run.
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -177,12 +180,12 @@ impl BackupContext {
                         return Err(self.record_failure(error));
                     }
                 }
-                Err(error)
-                    if is_timed_out || matches!(error.cause, CommandFailure::Stopped | CommandFailure::NotFound) =>
-                {
-                    return Err(self.record_failure(error));
+                Err(error) => {
+                    let is_permanent = matches!(error.cause, CommandFailure::Stopped | CommandFailure::NotFound);
+                    if is_timed_out || is_permanent {
+                        return Err(self.record_failure(error));
+                    }
                 }
-                Err(_) => {}
             }
             std::thread::sleep(POLL_INTERVAL);
         }

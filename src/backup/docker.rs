@@ -2,6 +2,9 @@
 //! are passed to the client.
 //!
 //! Queries change nothing. Descriptions of containers can contain secrets, so errors never quote them.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker. DTR (Docker Trusted Registry) is an image
+//! registry. Both run in containers, and are backed up by a command in one of their images.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -193,8 +196,8 @@ impl Container {
         let command = docker.clone().args(["container", "inspect", name]);
         let output = context.capture(&format!("inspect the container {name}"), &command)?;
         let mut containers: Vec<Self> = parse_json(&output, &command)?;
-        match (containers.pop(), containers.is_empty()) {
-            (Some(container), true) => Ok(container),
+        match containers.pop() {
+            Some(container) if containers.is_empty() => Ok(container),
             _ => Err(BackupError::Refused(format!(
                 "`{}` does not describe exactly one container; give image and version as options",
                 command.describe()
@@ -210,6 +213,7 @@ impl Container {
         self.config.env.iter().flatten().find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
     }
 
+    /// Returns whether the container is running. If the engine does not report a state, it is assumed to be running.
     pub(crate) fn is_running(&self) -> bool {
         self.state.as_ref().and_then(|state| state.running).unwrap_or(true)
     }
@@ -223,7 +227,8 @@ impl Container {
     }
 
     /// Returns the image called `name` in the same registry and organisation as this container's image. Returns `None`
-    /// if the container's image is known only by its digest.
+    /// if the container's image is known only by its digest. For example, the sibling `ucp` of
+    /// `mirantis/ucp-proxy:3.4.5` is `mirantis/ucp`.
     fn sibling_image(&self, name: &str) -> Option<String> {
         let (repository, _tag) = split_image(self.config.image.as_deref()?);
         let (organisation, _name) = repository.rsplit_once('/')?;
@@ -271,6 +276,7 @@ pub(crate) fn validate_env_secret(what: &str, secret: &Secret) -> Result<(), Bac
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Version {
     text: String,
+    /// The major, minor and patch number.
     numbers: (u32, u32, u32),
 }
 

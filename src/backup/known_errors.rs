@@ -42,8 +42,8 @@ fn contains_all(line: &str, words: &[&str]) -> bool {
     words.iter().all(|word| line.contains(word))
 }
 
-/// Returns the lines of stderr above the log level `info`. Returns no lines unless the command exited by itself,
-/// because stderr does not explain other failures.
+/// Returns the lines of stderr, except for log messages of the levels `info` and `debug`. Only an exit code is
+/// explained by stderr, so the result is empty for any other failure, such as a timeout.
 fn relevant_lines(error: &CommandError) -> Vec<String> {
     if !matches!(error.cause, CommandFailure::Exit(_)) {
         return Vec::new();

@@ -52,7 +52,7 @@ pub enum VolumeSource {
         /// The path on the server.
         path: String,
     },
-    /// Storage that the named CSI driver manages. It has no path.
+    /// Storage that is managed by a plug-in (a CSI driver) with this name. It has no path.
     Csi(String),
     /// Any other kind.
     Other,
@@ -262,10 +262,8 @@ pub(crate) fn validate_name(name: &str, kind: &str) -> Result<(), BackupError> {
     const MAX_NAME_BYTES: usize = 253;
 
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'.');
-    if name.bytes().all(is_allowed)
-        && name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name.len() <= MAX_NAME_BYTES
-    {
+    let is_well_formed = name.bytes().all(is_allowed) && name.starts_with(|first: char| first.is_ascii_alphanumeric());
+    if is_well_formed && name.len() <= MAX_NAME_BYTES {
         return Ok(());
     }
     Err(BackupError::Usage(format!(

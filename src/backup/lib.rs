@@ -78,8 +78,9 @@
 //! the same secret and is not much smaller.
 //!
 //! **Renamed hosts and clones.** A new host name with a known machine identifier is either a renamed host or a clone.
-//! veritar assumes a rename, until the earlier name writes another backup. Each receipt records the result as its
-//! *lineage*, a number that identifies the host across renames, so pruning older receipts does not lose it.
+//! veritar assumes a rename, until a host with the earlier name writes another backup. Each receipt stores a *lineage*,
+//! which is a number that identifies the host across renames. The conclusion thus survives when older receipts are
+//! deleted.
 //!
 //! **The output path of a command.** veritar deletes `--path` only if it can prove that everything in it was created
 //! during the run, and that no mount at, above or below it has changed (`command/created.rs`). After a crash there is
@@ -92,10 +93,10 @@
 //! **Encryption.** This crate has its own writer for version 1 of OpenPGP's encrypted data packet (SEIPD), because the
 //! writer of the sequoia library took twice as long, and an engine may be stopped during that time.
 //!
-//! **PAR2.** PAR2 files hold recovery data for an archive. The receipt lists them before they are written, so it never
-//! has to change. If a crash interrupts the writing, `status` reports the missing files, and the existing ones are
-//! later deleted with the archive. Recovery blocks are computed in stripes, so memory use does not grow with the
-//! archive.
+//! **PAR2.** PAR2 files hold recovery data for an archive. The receipt lists them before they are written, so the
+//! receipt never has to change. If a crash interrupts the writing, `status` reports the missing files, and the existing
+//! ones are later deleted with the archive. The recovery data is computed piece by piece, so memory use does not grow
+//! with the archive.
 
 mod client;
 mod command;

@@ -2,6 +2,9 @@
 //!
 //! Each receipt has a sequence number, which takes precedence over its time. Times alone are not reliable, because
 //! clocks can be wrong and copied files may have new times.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +35,8 @@ pub fn in_order(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<usize> 
 /// Returns the time of each backup, corrected so that it agrees with the sequence numbers.
 ///
 /// The largest set of times that agrees with the sequence numbers is trusted. Every other backup gets the time of the
-/// nearest trusted backup before it. If there is none, it gets the time of the first trusted backup after it.
+/// nearest trusted backup before it. If there is none, it gets the time of the first trusted backup after it. For
+/// example, if the backups 1 to 4 claim the days 10, 70, 12 and 13, the result is 10, 10, 12 and 13.
 pub fn plausible_times(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<Option<Timestamp>> {
     let mut times: Vec<Option<Timestamp>> = positions.iter().map(|position| position.taken).collect();
 
@@ -51,11 +55,9 @@ pub fn plausible_times(positions: &[SeriesPosition<'_>], now: Timestamp) -> Vec<
         let past: Vec<NumberedBackup> = backups.iter().filter(|backup| backup.taken <= latest).copied().collect();
         let candidates = if past.is_empty() { &backups } else { &past };
         let candidate_times: Vec<Timestamp> = candidates.iter().map(|backup| backup.taken).collect();
-        let mut trusted = candidates
-            .iter()
-            .zip(longest_ascent(&candidate_times))
-            .filter_map(|(backup, is_in_ascent)| is_in_ascent.then_some(backup))
-            .peekable();
+        let marked = candidates.iter().zip(longest_ascent(&candidate_times));
+        // `trusted` has the same order as `backups`, so the loop below can walk through both together.
+        let mut trusted = marked.filter(|(_, is_in_ascent)| *is_in_ascent).map(|(backup, _)| backup).peekable();
 
         let mut previous_trusted_time = None;
         for backup in &backups {

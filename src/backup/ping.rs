@@ -141,10 +141,11 @@ impl PingUrl {
         self.path.contains(UPTIME_KUMA_PATH)
     }
 
-    /// Checks the body of a successful response, and returns a failure if the service ignored the ping. The message
-    /// does not quote the body, because it could contain the URL.
+    /// Checks the body of a response with status 2xx, and returns a failure if the service ignored the ping. The
+    /// message does not quote the body, because it could contain the URL.
     fn refusal(&self, body: &[u8]) -> Option<PingFailure> {
         let text = String::from_utf8_lossy(body).trim().to_ascii_lowercase();
+        // Uptime Kuma answers with JSON such as `{"ok":true}`. Healthchecks answers with plain text.
         let ok_field =
             serde_json::from_slice::<serde_json::Value>(body).ok().and_then(|answer| answer.get("ok")?.as_bool());
         let failure = |reason: &str, is_temporary| PingFailure {
@@ -171,6 +172,7 @@ impl PingUrl {
     /// Builds the HTTP request for an event. Returns `None` if the service does not support this event.
     fn request(&self, event: PingEvent<'_>) -> Option<Zeroizing<Vec<u8>>> {
         let Self { path, query, .. } = self;
+        // The target is the path and the query of the request. Only a POST request has a body.
         let (method, target, body) = if self.is_uptime_kuma() {
             let (status, message) = match event {
                 PingEvent::Start => return None,

@@ -1,4 +1,8 @@
 //! Defines [`Product`], the interface between the backup pipeline and the products that it backs up.
+//!
+//! A *product* is a thing that can be backed up, such as Docker Swarm, the cluster manager UCP (later MKE) or the image
+//! registry DTR (later MSR). A *receipt* is the JSON file next to an archive that describes its run. A *series*
+//! consists of the successive backups of the same thing.
 
 use std::fmt;
 use std::io::Write;
@@ -68,8 +72,8 @@ pub trait Product: Send {
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError>;
 
     /// Removes files that are no longer needed once the archive is published, such as the product's own copy, and
-    /// reports which files were removed or remain. After a failed backup, it must not remove anything. Errors are
-    /// reported to [`BackupContext::add_error`].
+    /// reports which files were removed or remain. After a failed backup, it must keep any file that may be the
+    /// only copy of its data. Errors are reported to [`BackupContext::add_error`].
     fn clean_up(&mut self, _context: &BackupContext, _is_published: bool) -> ProductReport {
         ProductReport::default()
     }

@@ -1,6 +1,8 @@
 //! Reads the files and directories that products write, and detects whether a product has written anything new.
 //!
 //! Symbolic links are not followed, and a file that changes while it is read is an error.
+//!
+//! A *product* is a program whose data veritar backs up, such as the cluster manager UCP.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write};
@@ -122,8 +124,8 @@ pub(crate) fn remove(path: &Path, id: FileId) -> io::Result<()> {
     }
 }
 
-/// Returns whether the first byte of the file shows that it is not an OpenPGP message. Returns `false` for an empty or
-/// unreadable file, because that error is reported when the file is copied.
+/// Returns whether the first byte of the file rules out an OpenPGP message. Returns `false` for an empty or unreadable
+/// file. The caller notices those problems when it copies the file.
 pub(crate) fn is_unencrypted(file: &File) -> bool {
     let mut first = [0];
     let read = file.read_at(&mut first, 0);
@@ -134,6 +136,25 @@ pub(crate) fn is_unencrypted(file: &File) -> bool {
 /// set, and an ASCII-armored one begins with a dash.
 pub(crate) fn begins_unencrypted(first: u8) -> bool {
     first < 0x80 && first != b'-'
+}
+
+/// The metadata that changes when a file is written. The times are in seconds and nanoseconds.
+#[derive(PartialEq, Eq)]
+struct FileVersion {
+    bytes: u64,
+    mtime: (i64, i64),
+    ctime: (i64, i64),
+}
+
+impl FileVersion {
+    fn of(file: &File) -> io::Result<Self> {
+        let metadata = file.metadata()?;
+        Ok(Self {
+            bytes: metadata.len(),
+            mtime: (metadata.mtime(), metadata.mtime_nsec()),
+            ctime: (metadata.ctime(), metadata.ctime_nsec()),
+        })
+    }
 }
 
 /// Copies the complete file and returns its size.
@@ -152,15 +173,8 @@ pub(crate) fn copy(
             escaped_path(path)
         ))
     };
-    let size_and_times = || {
-        file.metadata()
-            .map(|metadata| {
-                (metadata.len(), metadata.mtime(), metadata.mtime_nsec(), metadata.ctime(), metadata.ctime_nsec())
-            })
-            .map_err(read_error)
-    };
-    let before = size_and_times()?;
-    let (expected_bytes, ..) = before;
+    let before = FileVersion::of(file).map_err(read_error)?;
+    let expected_bytes = before.bytes;
 
     let mut buffer = vec![0; BUFFER_BYTES];
     let mut bytes = 0;
@@ -179,7 +193,8 @@ pub(crate) fn copy(
         }
         out.write_all(buffer.get(..count).unwrap_or_default()).map_err(|error| write_error(error, context))?;
     }
-    if bytes == expected_bytes && size_and_times()? == before { Ok(bytes) } else { Err(changed_error()) }
+    let is_unchanged = bytes == expected_bytes && FileVersion::of(file).map_err(read_error)? == before;
+    if is_unchanged { Ok(bytes) } else { Err(changed_error()) }
 }
 
 /// Converts an error from writing to the archive, and recovers the real cause: a failure of the target, or a stop

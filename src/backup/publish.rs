@@ -16,6 +16,9 @@
 //! overwritten. The receipt (`NAME.manifest.json`) is written last, so an archive with a receipt is durable. If an
 //! fsync fails, the archive is not published, or its rename is undone. The fsync is never retried, because a second
 //! call could succeed although the data is lost.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. An *object lock* makes an object store refuse to delete an object until a given time.
 
 mod writeback;
 mod dir;
@@ -220,7 +223,7 @@ impl TargetDirectory {
         free.is_some_and(|free| free < bytes.saturating_add(RESERVE_BYTES))
     }
 
-    /// Stores the user's decisions about the series in this directory.
+    /// Stores what the user has decided with `veritar series`, such as accepting a new passphrase or ending a series.
     ///
     /// # Errors
     /// Fails if the directory cannot be written.
@@ -259,7 +262,8 @@ pub enum ReadBack<'a> {
     /// The archive is read back. Its size and digests must match the written data and the receipt, and at least one
     /// digest must be known.
     Digests,
-    /// The archive is checked as with `Digests`. On a disk, this function then reads the file again from its start.
+    /// The archive is checked as with `Digests`. On a disk, the given callback then receives the file, positioned at
+    /// its start, for further checks.
     With(&'a mut dyn FnMut(&File) -> io::Result<()>),
 }
 
@@ -423,10 +427,10 @@ fn compare_read_back(
     }
 
     let actual = hasher.finish();
-    let is_same = known.sha256.is_none_or(|known| actual.sha256 == Some(known))
-        && known.blake3.is_none_or(|known| actual.blake3 == Some(known))
-        && check_size_and_digests(receipt, bytes, actual).is_ok();
-    Ok(if is_same {
+    let matches_written = known.sha256.is_none_or(|known| actual.sha256 == Some(known))
+        && known.blake3.is_none_or(|known| actual.blake3 == Some(known));
+    let matches_receipt = check_size_and_digests(receipt, bytes, actual).is_ok();
+    Ok(if matches_written && matches_receipt {
         Ok(())
     } else {
         Err("checksum mismatch after reading it back; check the disk, the network or the store")

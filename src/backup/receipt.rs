@@ -51,8 +51,8 @@ pub(crate) trait RecordRun {
     fn set_redundancy(&mut self, percent: Percent);
 
     /// Returns the JSON that is stored next to the archive. Only this copy of the receipt includes the encryption
-    /// header. Other copies go to logs and monitoring services, where the header would allow guessing passphrases
-    /// offline.
+    /// header, which is the start of the archive with its encrypted key. Other copies go to logs and monitoring
+    /// services, whose readers could use the header to guess passphrases offline.
     fn to_stored_json(&self, written: &WrittenArchive) -> Vec<u8>;
 
     /// Records what the product reported after the backup.
@@ -135,8 +135,8 @@ fn new_warnings(warnings: &[String], outcome: Option<&Outcome>, earlier: &Earlie
 
     let mut seen_codes = BTreeSet::new();
     for finding in &outcome.findings {
-        if finding.severity == Severity::Warning && !earlier.had(finding.code.id) && seen_codes.insert(finding.code.id)
-        {
+        let is_new_warning = finding.severity == Severity::Warning && !earlier.had(finding.code.id);
+        if is_new_warning && seen_codes.insert(finding.code.id) {
             new.push(format!("{}: {}", finding.code.id, escaped_message(&finding.message)));
         }
     }

@@ -8,8 +8,9 @@
 //! variables nor any descriptors above 2. Only exit code 0 is a success. Secrets are passed on stdin or in the
 //! environment, and are removed from all messages.
 //!
-//! A stop request, a stall, a write error or a panic terminates the whole group, unless the program has already exited.
-//! The group gets SIGTERM, and SIGKILL after a grace period.
+//! veritar terminates a running program after a stop request, a write error or a panic. It also does so if the program
+//! *stalls*, which means that it writes nothing for too long. The whole group gets SIGTERM, and SIGKILL after a grace
+//! period.
 //!
 //! If veritar itself is killed by SIGKILL, the program keeps running until its next write fails. A command can ask for
 //! a watchdog, which is a second process that sends SIGTERM at once in that case.
@@ -158,7 +159,10 @@ fn stream(
     // still holds the pipe may add more for up to `LINGER`.
     let exited = Instant::now();
     let mut unread_bytes = process.buffered_bytes().map_err(CommandFailure::Monitor)?;
-    while process.is_stdout_open() && (unread_bytes > 0 || exited.elapsed() < LINGER) {
+    while process.is_stdout_open() {
+        if unread_bytes == 0 && exited.elapsed() >= LINGER {
+            break;
+        }
         unread_bytes = unread_bytes.saturating_sub(out.copy(process, LINGER, ProgramState::Exited, &mut buffer)?);
     }
     Ok(())

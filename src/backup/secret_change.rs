@@ -1,9 +1,12 @@
 //! Finds out which earlier archives of a series can be opened with the secrets of a new backup.
 //!
 //! Each receipt has a [secret identifier](SecretId::id), and archives with the same identifier open with the same
-//! secrets. A new backup only inherits an identifier if its secrets have opened an archive with that identifier, or if
-//! the receipts list a common key. An archive that is missing, damaged or unreadable proves nothing, so the next older
-//! one is tried.
+//! secrets. A new backup needs evidence to inherit an identifier. Either its passphrase decrypts an archive with that
+//! identifier, or both receipts list the same public key. An archive that is missing, damaged or unreadable proves
+//! nothing, so the next older one is tried.
+//!
+//! The *secrets* are the passphrases and keys that are needed to restore a backup. A *receipt* is the JSON file next to
+//! an archive that describes its run. A *series* consists of the successive backups of the same thing.
 
 use std::borrow::Cow;
 use std::collections::hash_map::RandomState;
@@ -90,6 +93,7 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
     // The backup inherits the identifier of the newest archive that it opens. Otherwise it gets a random one.
     // `RandomState` is the source of randomness.
     let id = ids.next().unwrap_or_else(|| format!("{:016x}", RandomState::new().hash_one(now.as_second())));
+    // `since` is the time from which the series has used these secrets.
     let since = match opened.first() {
         Some(newest) if changed_since.is_none() => newest.secret.as_ref().map_or(newest.created, |secret| secret.since),
         _ => now,
@@ -101,9 +105,9 @@ pub fn compare_secrets(series: &[Receipt], archives: &mut dyn EarlierArchives, n
 /// Groups the good archives by their secret identifier. The groups, and the archives in each group, are sorted newest
 /// first.
 ///
-/// A group only includes the archives that are encrypted in the same way as its newest one. An identifier stays the
-/// same when the user turns on encryption or adds a recipient, so opening an older archive would not prove that the
-/// newer ones open.
+/// Any archive of a group must be able to stand for the whole group. Archives that are encrypted differently from the
+/// newest one are therefore left out. For example, the identifier stays the same when the user turns on encryption. The
+/// older, unencrypted archives open with any passphrase, which proves nothing about the newer ones.
 fn group_by_secret(series: &[Receipt]) -> Vec<Vec<&Receipt>> {
     let mut groups: Vec<(Cow<'_, str>, Vec<&Receipt>)> = Vec::new();
     for receipt in series.iter().rev().filter(|receipt| receipt.has_passed()) {
@@ -129,7 +133,7 @@ pub(crate) struct BackupSecrets {
     passphrases: Vec<Secret>,
     /// The digests of the keys of `--recipient`.
     pub(crate) recipients: Vec<String>,
-    /// The digest of the unlock key, which is needed to use the content of the archive.
+    /// The digest of the unlock key of a Docker swarm. That key decrypts the data inside the archive.
     pub(crate) unlock_key: Option<String>,
 }
 
@@ -164,7 +168,8 @@ impl BackupSecrets {
 
         let shares_recipient = match (&receipt.secret, &receipt.sealed) {
             (Some(secret), _) => secret.recipients.iter().any(|recipient| self.recipients.contains(recipient)),
-            // Receipts of the first releases name the certificate files, but not the keys in them.
+            // Receipts of the first releases name the certificate files, but not the keys in them. If both backups have
+            // recipients, they are assumed to be the same.
             (None, Some(sealed)) => !sealed.certificates.is_empty() && !self.recipients.is_empty(),
             (None, None) => return None,
         };

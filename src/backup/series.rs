@@ -1,5 +1,8 @@
 //! Finds the series that a new backup continues, and warns when the host that writes it has changed.
 //!
+//! A *series* consists of the successive backups of the same thing. Each backup has a *receipt*, the JSON file that
+//! describes its run.
+//!
 //! The name of a series often contains the host name, as in `command/HOST/shop`. A renamed host should continue its old
 //! series, but a clone with the same `/etc/machine-id` must not. Receipts therefore record a *lineage*, which is one
 //! host under all the names that it has had. A renamed host keeps the number of its lineage, and a clone gets a new
@@ -17,8 +20,8 @@ use veritar_verify::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, 
 use crate::naming::hostname;
 use crate::publish::History;
 
-/// The maximum number of former host names in a receipt. If a host writes a backup under one of these names again, it
-/// is a clone and there was no rename. The list preserves the names after their receipts are pruned.
+/// The maximum number of former host names in a receipt. The list helps to detect clones, even after the older receipts
+/// are pruned: if `web1` seems renamed to `web2` but then writes another backup, `web2` must be a clone.
 const MAX_FORMER_HOSTS: usize = 100;
 
 /// The time by which the boots of two hosts must overlap to prove that both ran at once. A shorter overlap may only be
@@ -81,9 +84,9 @@ pub fn join_series(
         }
     }
 
-    // Some receipts do not name the machine that wrote them. The first machine that continues their series adopts them,
-    // by setting `owns_unnamed`. Every later receipt of that machine repeats the flag, so that pruning does not lose
-    // it.
+    // Some receipts do not name the machine that wrote them, for example because it had no machine identifier. They
+    // count as backups of the first machine that continues their series, which sets `owns_unnamed` in its receipt.
+    // That receipt will be pruned one day, so every later receipt of the machine repeats the flag.
     if let Some(machine) = &mut receipt.machine {
         let has_unnamed = receipts.iter().any(|earlier| earlier.machine.is_none());
         let has_adopted =
@@ -120,6 +123,7 @@ struct Candidate<'h> {
 
 /// The place of this host among the earlier hosts with the same machine identifier.
 struct Placement<'h> {
+    /// Whether this host is the first one, the same as before, a renamed one, or another one.
     succession: Succession<'h>,
     /// The series that the backup continues. If it is `None`, the backup goes to the series named after this host.
     continued: Option<Candidate<'h>>,
@@ -222,8 +226,8 @@ struct SeriesPattern<'a> {
 }
 
 impl<'a> SeriesPattern<'a> {
-    /// Splits the name of the receipt's series at the first occurrence of `host` between separators. A later part, such
-    /// as a path, may repeat the host name. Returns `None` if there is no such occurrence.
+    /// Splits the name of the receipt's series at `host`, which must be delimited by `/` or `-`. The first occurrence
+    /// is used, because a path can repeat the name, as in `images/web1/srv/web1`. Returns `None` if there is none.
     fn of(receipt: &'a Receipt, host: &'a str) -> Option<Self> {
         const SEPARATORS: [char; 2] = ['/', '-'];
         receipt.family.match_indices(host).find_map(|(start, _)| {
@@ -243,16 +247,18 @@ impl<'a> SeriesPattern<'a> {
             return true;
         }
 
-        // Earlier releases did not record former host names, so `name` may be one that is not listed. It is accepted if
-        // this host wrote the receipt, and `name` is one complete component, as in `command/NAME/shop`.
+        // Earlier releases did not record former host names. If `web2` wrote to `command/web1/shop` with such a
+        // release,
+        // `web1` is taken for its former name. `name` must be one complete component of the series name for this.
         let is_from_earlier_release = writer.lineage.is_none();
         let is_one_component = self.before.ends_with('/') && self.after.starts_with('/') && !name.contains('/');
-        is_from_earlier_release && writer.host == self.host && is_one_component
+        let is_from_this_host = writer.host == self.host;
+        is_from_earlier_release && is_from_this_host && is_one_component
     }
 }
 
-/// Returns whether two hosts were running at the same time, which rules out a rename. This is the case if `other` made
-/// a backup after `machine` had booted, but with a different boot ID.
+/// Returns whether two hosts were running at the same time, which rules out a rename. The kernel chooses a new boot ID
+/// at every boot. If `other` made a backup with another boot ID while `machine` was already up, there were two kernels.
 fn ran_at_the_same_time(machine: &Machine, other: &Machine, other_backup_time: Timestamp) -> bool {
     let (Some(boot), Some(other_boot)) = (&machine.boot, &other.boot) else { return false };
     boot.id != other_boot.id && other_backup_time.duration_since(boot.started) > BOOT_OVERLAP_TOLERANCE
@@ -318,7 +324,8 @@ fn warn_about_abandoned_series(
 ) {
     let mut archive_counts = BTreeMap::<&str, usize>::new();
     for (other, id) in others {
-        if id.name != series.name && is_of_same_host(receipt, other) && history.decisions.on(&id.name).ended.is_none() {
+        let is_in_other_series = id.name != series.name && is_of_same_host(receipt, other);
+        if is_in_other_series && history.decisions.on(&id.name).ended.is_none() {
             *archive_counts.entry(&other.family).or_default() += 1;
         }
     }
@@ -336,8 +343,9 @@ fn warn_about_abandoned_series(
 /// Returns whether both receipts are for backups of the same product on the same host.
 fn is_of_same_host(receipt: &Receipt, other: &Receipt) -> bool {
     let machines = receipt.machine.as_ref().zip(other.machine.as_ref());
-    let has_same_name = || receipt.facts.get("host").is_some_and(|host| other.facts.get("host") == Some(host));
-    receipt.product == other.product && machines.is_none_or(|(first, second)| first.id == second.id) && has_same_name()
+    let may_be_same_machine = machines.is_none_or(|(first, second)| first.id == second.id);
+    let has_same_name = receipt.facts.get("host").is_some_and(|host| other.facts.get("host") == Some(host));
+    receipt.product == other.product && may_be_same_machine && has_same_name
 }
 
 /// Returns a short digest that identifies `parts` in a receipt without revealing them.

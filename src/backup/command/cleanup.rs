@@ -73,7 +73,8 @@ impl Cleanup {
         let absolute = std::path::absolute(output).map_err(|error| {
             BackupError::Refused(format!("failed to resolve {}: {error}; check --path", escaped_path(output)))
         })?;
-        // This drops a trailing slash, which would make the system follow a symbolic link.
+        // Collecting the components turns `out/` into `out`. If `out` becomes a symbolic link, the system would follow
+        // it because of the slash, and the checks would look at its target.
         let path: PathBuf = absolute.components().collect();
         self.write_record(Some(&path))?;
         Ok(Some(PendingRemoval { observed: AbsentPath::observe(&path), path }))
@@ -128,8 +129,8 @@ impl Cleanup {
         }
     }
 
-    /// Removes the path of this run from the record. A failure is only a warning, because an outdated record causes
-    /// nothing worse than another warning.
+    /// Rewrites the record with the paths of earlier runs only, which removes the path of this run. A failure is only a
+    /// warning, because the worst effect of an outdated record is a needless reminder.
     fn record_only_leftovers(&mut self, context: &BackupContext) {
         if let Err(error) = self.write_record(None) {
             context.add_warning(error.to_string());

@@ -93,7 +93,8 @@ impl AbsentPath {
             return Err(Doubt::Redirected(path));
         }
 
-        // The directory is opened first, so that a mount after the comparison cannot replace it.
+        // The parent is opened before the mounts are compared. If something is mounted on it afterwards, the
+        // descriptor still refers to the directory that was checked.
         let parent = rustix::fs::openat(CWD, &parent_path, OPEN_ENTRY | OFlags::DIRECTORY, Mode::empty());
         let parent = File::from(parent.map_err(Doubt::io(&parent_path))?);
         let mounts = mounts::around(&path).map_err(Doubt::io(Path::new("/proc/self/mountinfo")))?;
@@ -155,9 +156,10 @@ struct Tree {
     name: OsString,
     /// The mount that every entry must be on.
     mount_id: u64,
+    /// See [`AbsentPath::start`].
     start: SystemTime,
-    /// A time after the end of the command. An entry with a later creation time is rejected: it may be an old entry
-    /// from before the clock was set back.
+    /// A time after the end of the command. An entry with a later creation time is rejected. If the clock was once
+    /// ahead, an old entry can have a time in the future, and would otherwise look new.
     end: SystemTime,
 }
 

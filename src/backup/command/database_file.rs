@@ -51,7 +51,8 @@ pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) ->
 
     // A large database is not copied into memory, so it was read later than its log. If the database changed in
     // between, the two may not match.
-    if !snapshot.is_in_memory() && !snapshot.is_unchanged().map_err(|error| read_error(path, &error))? {
+    let is_consistent = snapshot.is_in_memory() || snapshot.is_unchanged().map_err(|error| read_error(path, &error))?;
+    if !is_consistent {
         return Err(PackError::DatabaseInUse { path: path_bytes.to_vec() }.into());
     }
     Ok(report)
@@ -113,6 +114,7 @@ fn copy_with_log(
     let mut stored = vec![0; log.page_bytes()];
     for number in 1..=log.page_count() {
         context.check_stop()?;
+        // The log can make the database longer, so the last pages may be missing from the database file.
         let is_stored = match content.read_exact(&mut stored) {
             Ok(()) => true,
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => false,

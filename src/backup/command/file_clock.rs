@@ -39,12 +39,13 @@ pub(super) fn boundary(directory: &Path) -> SystemTime {
     }
 }
 
-/// Returns the birth time, if the file system stores it. Some file systems report zero when they do not.
+/// Returns the time at which the file was created, if the file system stores it. A time of zero also means "unknown".
 pub(super) fn birth_time(metadata: &Metadata) -> Option<SystemTime> {
     metadata.created().ok().filter(|time| *time > SystemTime::UNIX_EPOCH)
 }
 
-/// Returns the birth time, or the ctime if there is none. The mtime is of no use, because `cp -a` preserves it.
+/// Returns the birth time, or else the ctime (the last change of the inode). The modification time is of no use,
+/// because a new copy made with `cp -a` has the modification time of the original.
 pub(super) fn creation_time(metadata: &Metadata) -> SystemTime {
     birth_time(metadata).unwrap_or_else(|| {
         let seconds = u64::try_from(metadata.ctime()).unwrap_or_default();

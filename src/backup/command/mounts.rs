@@ -1,4 +1,7 @@
-//! Finds out which mounts affect a path. Device numbers are not enough, because a bind mount keeps the device number.
+//! Finds out which mounts affect a path.
+//!
+//! Comparing device numbers would miss some mounts. After `mount --bind /data /tmp/out` on a single disk, for example,
+//! `/tmp/out` has the same device number as its parent.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

@@ -1,4 +1,7 @@
 //! Explains known errors of DTR's backup command.
+//!
+//! DTR (Docker Trusted Registry) is an image registry. Its backup command logs in to the cluster manager UCP, and reads
+//! from one *replica* (instance) of DTR.
 
 use crate::error::BackupError;
 use crate::known_errors::{self, KnownError};

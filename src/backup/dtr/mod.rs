@@ -106,30 +106,27 @@ impl Dtr {
             validate_replica_id(replica)?;
         }
 
-        let is_word = !ucp_url.is_empty() && ucp_url.chars().all(|letter| letter.is_ascii_graphic());
-        let looks_like_option = ucp_url.starts_with('-');
-        let has_credentials = ucp_url.contains('@');
-        let is_plain_http = ucp_url.starts_with("http://");
-        if !is_word || looks_like_option || has_credentials || is_plain_http {
+        if !is_valid_ucp_url(ucp_url) {
             return Err(BackupError::Usage(
                 "invalid URL of UCP; give a host or an https URL without user and password, such as \
                  https://ucp.example:443"
                     .to_owned(),
             ));
         }
-        if ucp_username.is_empty() || ucp_username.starts_with('-') || ucp_username.chars().any(char::is_control) {
+        if !is_valid_username(ucp_username) {
             return Err(BackupError::Usage("invalid user name for UCP; give the name of an administrator".to_owned()));
         }
         docker::validate_env_secret("the password for UCP", ucp_password)
     }
 
-    /// Chooses the replica to back up. Unless the user gave one, this is the only replica on this engine or, if there
-    /// are several, the replica of the last backup.
+    /// Chooses the replica to back up. The user's choice takes precedence. Otherwise the replica that runs on this
+    /// engine is used. If several run there, the one from the `earlier` backup is used.
     fn choose_replica(&self, containers: &[String], earlier: Option<&Receipt>) -> Result<String, BackupError> {
         if let Some(replica) = &self.options.replica {
             return Ok(replica.clone());
         }
 
+        // Each replica has a container with its database, RethinkDB.
         let mut replicas: Vec<&str> = containers.iter().filter_map(|name| replica_of(name, "dtr-rethink-")).collect();
         replicas.sort_unstable();
         replicas.dedup();
@@ -321,7 +318,8 @@ impl Product for Dtr {
             }
             Err(BackupError::Command(error)) => {
                 // If the Docker client was killed, the container that it started may still be running.
-                if error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_)) {
+                let was_killed = error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_));
+                if was_killed {
                     context.notify(&format!(
                         "a container of {}:{} may still be running; check with docker container ls",
                         inspected.image, inspected.version
@@ -334,6 +332,19 @@ impl Product for Dtr {
     }
 }
 
+/// Returns whether `url` is safe as a command-line argument, and does not expose a password.
+fn is_valid_ucp_url(url: &str) -> bool {
+    let is_word = !url.is_empty() && url.chars().all(|letter| letter.is_ascii_graphic());
+    let looks_like_option = url.starts_with('-');
+    let exposes_password = url.contains('@') || url.starts_with("http://");
+    is_word && !looks_like_option && !exposes_password
+}
+
+fn is_valid_username(name: &str) -> bool {
+    let looks_like_option = name.starts_with('-');
+    !name.is_empty() && !looks_like_option && !name.chars().any(char::is_control)
+}
+
 /// Returns the DTR version from the environment of a registry container, or else from the tag of its image.
 pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
     let variable = registry.env("DTR_VERSION").and_then(Version::parse);
@@ -342,7 +353,7 @@ pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
 
 /// Returns the replica ID from a container name of the form `prefix` followed by the ID.
 fn replica_of<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
-    // If the client is connected to UCP through a client bundle, container names begin with `NODE/`.
+    // If the Docker client is connected to UCP instead of an engine, container names begin with `NODE/`.
     let name = base_name_str(name);
     name.strip_prefix(prefix).filter(|id| is_replica_id(id))
 }

@@ -1,5 +1,7 @@
 //! Loads the CA certificates that DTR uses to verify UCP's certificate. The user either provides them, or veritar
 //! downloads them on first use and saves them for later runs (pinning).
+//!
+//! DTR (Docker Trusted Registry) is an image registry. Its backup command logs in to the cluster manager UCP over TLS.
 
 use std::ffi::OsStr;
 use std::fs::{File, OpenOptions};
@@ -119,7 +121,8 @@ impl UcpCa {
     }
 }
 
-/// Reads at most one byte more than the limit, so that [`normalize`] can reject a file that is too large.
+/// Reads the file, up to one byte more than [`MAX_PEM_BYTES`]. That byte lets [`normalize`] see that the file is too
+/// large.
 fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut pem = Vec::new();
     File::open(path)?.take(MAX_PEM_BYTES as u64 + 1).read_to_end(&mut pem)?;

@@ -1,4 +1,7 @@
 //! Selects the encryption keys of the recipients' certificates.
+//!
+//! An OpenPGP *certificate* is what gpg calls a public key. It has a primary key and usually subkeys, and only some of
+//! these keys are meant for encryption.
 
 use sequoia_openpgp::Cert;
 use sequoia_openpgp::cert::prelude::*;
@@ -70,6 +73,7 @@ fn keys_of(certificate: &Cert, seipd: SeipdVersion) -> Result<Vec<EncryptionKey>
     if let Err(error) = valid.alive() {
         return Err(CertificateError::Expired { certificate: label, reason: error_chain(&error) });
     }
+    // SEIPD is the format of the encrypted data. A certificate must announce that its owner can read version 2.
     if seipd == SeipdVersion::V2 && !valid.features().is_some_and(|features| features.supports_seipdv2()) {
         return Err(CertificateError::NoSeipdV2 { certificate: label });
     }
@@ -94,7 +98,8 @@ fn usable_keys(
                 continue;
             }
         };
-        if !valid.for_storage_encryption() && !valid.for_transport_encryption() {
+        let is_for_encryption = valid.for_storage_encryption() || valid.for_transport_encryption();
+        if !is_for_encryption {
             continue;
         }
         if matches!(valid.revocation_status(), RevocationStatus::Revoked(_)) {

@@ -130,13 +130,16 @@ impl ArchiveEncoding {
 
 impl Compression {
     fn check(self) -> Result<(), EncryptError> {
-        let (format, level, (min, max)) = match self {
-            Self::None => return Ok(()),
-            Self::Gzip(level) => ("gzip", i64::from(level), GZIP_LEVELS),
-            Self::Zstd(level) => ("zstd", i64::from(level), zstd_levels()),
-        };
-        if (min..=max).contains(&level) { Ok(()) } else { Err(EncryptError::Level { format, level, min, max }) }
+        match self {
+            Self::None => Ok(()),
+            Self::Gzip(level) => check_level("gzip", level.into(), GZIP_LEVELS),
+            Self::Zstd(level) => check_level("zstd", level.into(), zstd_levels()),
+        }
     }
+}
+
+fn check_level(format: &'static str, level: i64, (min, max): (i64, i64)) -> Result<(), EncryptError> {
+    if (min..=max).contains(&level) { Ok(()) } else { Err(EncryptError::Level { format, level, min, max }) }
 }
 
 impl Encryption {
@@ -195,8 +198,8 @@ impl<W: Write + Send + 'static> ArchiveEncoder<W> {
         finished.map_err(|error| self.writer.fail(error))
     }
 
-    /// Handles an error. The writer is closed before the encoders are dropped, because they would otherwise write their
-    /// trailers.
+    /// Abandons the archive after `error`, and returns the error to report. The writer is closed before the encoders
+    /// are dropped, because they would otherwise write their trailers.
     fn fail(&mut self, error: io::Error) -> io::Error {
         let error = self.writer.fail(error);
         self.compressor = None;

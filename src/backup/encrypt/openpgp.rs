@@ -32,11 +32,11 @@ use super::{Encryption, SeipdVersion};
 const CIPHER: SymmetricAlgorithm = SymmetricAlgorithm::AES256;
 const HASH: HashAlgorithm = HashAlgorithm::SHA256;
 
-/// The number of bytes that are hashed to derive a key from a passphrase. This is gpg's default, and the maximum that
-/// the format allows.
+/// The number of bytes that are hashed to derive a key from a passphrase ("string to key", S2K). This is gpg's default,
+/// and the maximum that the format allows.
 const S2K_BYTES: u32 = 65_011_712;
 
-/// The only AEAD mode that RFC 9580 requires of every reader.
+/// The mode of authenticated encryption (AEAD) for SEIPD version 2. Every reader must support OCB (RFC 9580).
 const AEAD: AEADAlgorithm = AEADAlgorithm::OCB;
 
 /// The validated passphrases and keys that can decrypt a message.
@@ -81,6 +81,7 @@ impl<'a> MessageKeys<'a> {
 
         if self.seipd == SeipdVersion::V1 {
             let mut out = writer.share();
+            // `Seipd1Writer::new` writes nothing yet, so the session-key packets still come first in the output.
             let body = Seipd1Writer::new(writer.share(), &session_key)?;
             let serialized = packets.iter().try_for_each(|packet| packet.serialize(&mut out));
             serialized.map_err(|error| EncryptError::Write(writer.fail(io_error(error))))?;

@@ -1,7 +1,10 @@
 //! Writes version 1 of OpenPGP's encrypted data packet, SEIPD (RFC 4880, sections 5.9, 5.13 and 5.14).
 //!
-//! The packet is encrypted with AES-256 in CFB mode. Its plaintext ends with a modification detection code (MDC), which
-//! is the SHA-1 of everything before it. Packets are written in parts, because their length is not known in advance.
+//! The archive is wrapped in a *literal packet*, which is OpenPGP's container for plain data.
+//!
+//! The SEIPD packet is encrypted with AES-256 in CFB mode. Its plaintext ends with a modification detection code (MDC),
+//! which is the SHA-1 of everything before it. Packets are written in parts, because their length is not known in
+//! advance.
 //!
 //! ```text
 //! bytes ─► literal packet ─► random prefix + literal packet + MDC ─► CFB ─► SEIPD packet
@@ -9,9 +12,9 @@
 //! sequoia has a writer for this packet, but it is too slow: a backup of 1 GiB took 2.0 times as long as `tar | gpg`,
 //! compared with 0.9 times for this module. Speed matters because a service may be down during the backup.
 //!
-//! The hash causes this difference. sequoia uses a slow variant of SHA-1 that detects collision attacks. The random
-//! prefix already prevents such attacks, so this module uses plain SHA-1, on another thread. AES then limits the
-//! throughput, to 0.85 GB/s.
+//! The hash causes this difference. sequoia uses a slow variant of SHA-1 that detects collision attacks. Such an attack
+//! requires knowing the start of the hashed data, but here that start is a secret random prefix. This module therefore
+//! uses plain SHA-1, on another thread. AES then limits the throughput, to 0.85 GB/s.
 
 use std::io::{self, Write};
 

@@ -134,7 +134,8 @@ fn tls_reason(error: &rustls::Error) -> String {
     }
 }
 
-/// Returns whether the server presented a CA certificate as its server certificate.
+/// Returns whether the server presented a CA certificate as its server certificate. rustls has no variant for this
+/// error, so it is recognised by its text.
 pub(crate) fn is_ca_certificate(error: &rustls::Error) -> bool {
     error.to_string().contains("CaUsedAsEndEntity")
 }

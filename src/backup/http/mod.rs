@@ -308,8 +308,8 @@ impl<'a> ResponseReader<'a> {
     }
 
     fn body_until_close(&mut self) -> Result<Vec<u8>, RequestFailure> {
-        // rustls reports a connection that ends without close_notify as an error, so an attacker cannot truncate the
-        // body.
+        // With TLS, an attacker cannot truncate the body by closing the connection. A server announces the real end
+        // with the TLS message `close_notify`, and rustls returns an error if that message is missing.
         while self.fill()? {
             if self.buffer.len() > MAX_BODY_BYTES {
                 return Err(RequestFailure::TooLarge);
@@ -346,8 +346,11 @@ impl<'a> ResponseReader<'a> {
                 Ok(httparse::Status::Partial) if self.buffer.len() > MAX_HEAD_BYTES => {
                     return Err(RequestFailure::TooLarge);
                 }
-                Ok(httparse::Status::Partial) if self.fill()? => {}
-                Ok(httparse::Status::Partial) => return Err(RequestFailure::Truncated),
+                Ok(httparse::Status::Partial) => {
+                    if !self.fill()? {
+                        return Err(RequestFailure::Truncated);
+                    }
+                }
                 Err(_) => return Err(RequestFailure::InvalidHttp("invalid chunk size".to_owned())),
             }
         }
@@ -362,20 +365,21 @@ fn header_values<'r>(response: &'r httparse::Response<'_, '_>, name: &str) -> im
 /// Determines the length of the body (RFC 9112, section 6.3), and rejects ambiguous headers.
 fn body_length(status: u16, response: &httparse::Response<'_, '_>) -> Result<BodyLength, RequestFailure> {
     let invalid = |reason: &str| Err(RequestFailure::InvalidHttp(reason.to_owned()));
-    let mut lengths = header_values(response, "content-length");
-    let mut encodings = header_values(response, "transfer-encoding");
+    let lengths: Vec<&[u8]> = header_values(response, "content-length").collect();
+    let encodings: Vec<&[u8]> = header_values(response, "transfer-encoding").collect();
     if header_values(response, "content-encoding").any(|encoding| !encoding.eq_ignore_ascii_case(b"identity")) {
         return invalid("compressed body, which was not requested");
     }
-    if (100..200).contains(&status) || matches!(status, 204 | 304) {
+    // Interim responses, "204 No Content" and "304 Not Modified" never have a body.
+    if matches!(status, 100..200 | 204 | 304) {
         return Ok(BodyLength::Exact(0));
     }
 
     // A response may have one `Transfer-Encoding` header or several equal `Content-Length` headers, but not both.
-    match (encodings.next(), encodings.next(), lengths.next()) {
-        (None, None, None) => Ok(BodyLength::UntilClose),
-        (Some(encoding), None, None) if encoding.eq_ignore_ascii_case(b"chunked") => Ok(BodyLength::Chunked),
-        (None, None, Some(length)) if lengths.all(|other| other == length) => {
+    match (encodings.as_slice(), lengths.as_slice()) {
+        ([], []) => Ok(BodyLength::UntilClose),
+        ([encoding], []) if encoding.eq_ignore_ascii_case(b"chunked") => Ok(BodyLength::Chunked),
+        ([], [length, others @ ..]) if others.iter().all(|other| other == length) => {
             let is_number = !length.is_empty() && length.iter().all(u8::is_ascii_digit);
             match std::str::from_utf8(length) {
                 // Parsing a string of digits can only fail by overflow.

@@ -37,8 +37,8 @@ impl Origin {
             },
         };
 
-        let is_allowed =
-            |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte) || (bracketed.is_some() && byte == b':');
+        let punctuation: &[u8] = if bracketed.is_some() { b".-_:" } else { b".-_" };
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || punctuation.contains(&byte);
         if host.is_empty() || !host.bytes().all(is_allowed) {
             return Err("its host is not a name or address");
         }

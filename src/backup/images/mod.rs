@@ -9,10 +9,14 @@
 //! the name of the volume. Members of any other directory begin with `./`. The receipt says where to extract the
 //! archive.
 //!
-//! The registry can accept pushes during the backup. A push writes the blobs first, and then the links to the layers,
-//! the manifest and the tag. veritar reads them in the opposite order, so each link is read before its target. The
-//! target already exists by then, and therefore gets into the archive. Packing in reverse name order achieves this:
-//! `repositories` comes before `blobs`, `tags` before `revisions`, and `_manifests` before `_layers`.
+//! A registry stores all data in *blobs*. An image consists of layer blobs, and of a *manifest* blob that lists them.
+//! Small *link* files assign the blobs to repositories and tags.
+//!
+//! The registry can accept pushes during the backup, and the archive must not get a link without its blob. A push
+//! writes the blobs first, then the links to the layers and the manifest, and the tag last. veritar reads them in the
+//! opposite order. When it reads a link, the blob therefore exists already, and is packed later. Packing in reverse
+//! name order achieves this: `repositories` comes before `blobs`, `tags` before `revisions`, and `_manifests` before
+//! `_layers`.
 //!
 //! If a link or manifest is being written, veritar waits until it is complete. Deletions and garbage collection must
 //! not run during the backup.
@@ -132,7 +136,8 @@ impl Images {
                 let volume = cluster.volume(claim, context)?;
                 let directory = volume.local_directory().map_err(BackupError::Refused)?;
                 let mut storage = Storage::new(directory);
-                if !volume.nodes.is_empty() && !volume.nodes.contains(&hostname()) {
+                let is_available_here = volume.nodes.is_empty() || volume.nodes.contains(&hostname());
+                if !is_available_here {
                     storage.warnings.push(format!(
                         "volume {} belongs to {}, but this machine is {}; check that its directory here is the same \
                          one",

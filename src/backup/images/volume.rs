@@ -6,6 +6,9 @@
 //! DTR's manual names three volumes: `dtr-registry-ID` for local storage, and `dtr-nfs-registry-ID` or
 //! `dtr-registry-nfs-ID` for NFS. A replica that was moved to NFS can still have its old volume, so veritar uses the
 //! volume that the registry container mounts.
+//!
+//! DTR (Docker Trusted Registry) is an image registry. It runs as one or more *replicas*, each with an ID of 12
+//! hexadecimal digits.
 
 use std::ffi::OsStr;
 use std::io;
@@ -149,7 +152,8 @@ impl Engine<'_> {
         let mut facts = vec![("volume-driver", escaped_short(volume.driver.as_bytes()))];
         let device = volume.options.as_ref().and_then(|options| options.get("device"));
         facts.extend(device.map(|device| ("volume-device", escaped_short(device.as_bytes()))));
-        // Only Docker's local driver stores volumes in VOLUMES/NAME/_data.
+        // Docker's local driver stores a volume in `VOLUMES/NAME/_data`, which reveals the directory of all volumes.
+        // With other drivers, that directory stays unknown.
         let parent = volume.mountpoint.parent().filter(|parent| parent.file_name() == Some(OsStr::new(&volume.name)));
         Ok(Storage {
             volumes_dir: parent.and_then(Path::parent).map(Path::to_path_buf),
@@ -177,12 +181,12 @@ impl DockerVolume {
             })
         })?;
 
-        let is_share = self.options.as_ref().is_some_and(|options| {
-            options.get("type").is_some_and(|kind| kind.starts_with("nfs") || kind.starts_with("cifs"))
-        });
+        let file_system = self.options.as_ref().and_then(|options| options.get("type"));
+        let is_share = file_system.is_some_and(|name| name.starts_with("nfs") || name.starts_with("cifs"));
         // Without a mount, the directory is on the same device as its parent.
         let parent = self.mountpoint.parent().and_then(|parent| parent.metadata().ok());
-        if is_share && parent.is_some_and(|parent| parent.dev() == metadata.dev()) {
+        let is_unmounted = parent.is_some_and(|parent| parent.dev() == metadata.dev());
+        if is_share && is_unmounted {
             return Err(BackupError::Refused(format!(
                 "volume {name} is a network share, which Docker mounts at {path} only while a container uses it; start \
                  DTR, or mount the share and set --directory and --volume"

@@ -1,4 +1,7 @@
 //! Reports what a backup would write and delete, without changing anything.
+//!
+//! The dry run builds the receipt (the JSON description of the run) that the backup would get, because the retention
+//! policy works on receipts. That receipt is never stored.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -11,9 +11,13 @@
 //!
 //! If the archive is encrypted only to certificates whose secret keys are not available, veritar cannot decrypt it. In
 //! that case, the verifier reads the bytes before they are encrypted.
+//!
+//! A *product* is the thing that is backed up, such as Docker Swarm. The *receipt* is a JSON file that describes the
+//! run. Successive backups of the same thing form a *series*, in which they have increasing sequence numbers.
 
 mod dry_run;
 mod options;
+mod prepare;
 mod stream;
 mod succession;
 
@@ -24,22 +28,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_core::{SecretProvider, escaped_path, escaped_short};
+use veritar_core::{SecretProvider, escaped_path};
 use veritar_verify::document::{Receipt, VerifiedBytes, named_series};
-use veritar_verify::{HashAlgorithms, Layer, Outcome, ParityLayout, Verdict, VerifyOptions};
+use veritar_verify::{Layer, Outcome, ParityLayout, Verdict};
 
 use crate::context::BackupContext;
-use crate::encrypt::ArchiveEncoding;
 use crate::error::BackupError;
 use crate::product::{Inspection, Product, ProductFormat};
 use crate::publish::{
-    ArchiveWriter, Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetDirectory,
-    WrittenArchive, write_refusal_report,
+    Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetDirectory, WrittenArchive,
+    write_refusal_report,
 };
-use crate::receipt::{EarlierWarnings, RecordRun as _, encoding_info};
+use crate::receipt::{EarlierWarnings, RecordRun as _};
 use crate::series::JoinedSeries;
+use prepare::{PreparedBackup, change_suffix, prepare};
 use stream::{StreamOptions, StreamResult, stream};
-use succession::{assume_passed, identify_secrets, join_series, latest_good};
+use succession::{assume_passed, join_series};
 
 /// The time between two attempts to lock the target directory.
 const LOCK_INTERVAL: Duration = Duration::from_millis(500);
@@ -78,8 +82,8 @@ impl BackupResult {
         self.errors.iter().any(BackupError::is_target_full)
     }
 
-    /// Replaces the result of an earlier round of deletions with that of a later one, but keeps the deleted archives of
-    /// both.
+    /// Records a round of deletions. A run can have two: one to make room, and one after the backup. The deleted
+    /// archives of both rounds are listed. Everything else, such as the kept archives, comes from the later round.
     fn add_expired(&mut self, mut later: Expired) {
         let mut deleted = std::mem::take(&mut self.expired.archives);
         deleted.append(&mut later.archives);
@@ -92,6 +96,7 @@ impl BackupResult {
         self.receipt.set_written(written);
     }
 
+    /// Writes the result so far into the receipt. An incomplete archive gets no verdict, because it can look valid.
     fn finish_receipt(&mut self, context: &BackupContext) {
         let outcome = self.outcome.as_ref();
         let verdict = if self.is_complete { outcome.map(|outcome| outcome.verdict) } else { None };
@@ -206,9 +211,9 @@ fn lock_and_inspect(
 
     let pruner = Pruner::new(&directory, options.retention, Arc::clone(&context.stop));
     let series = join_series(receipt, &inspection, &pruner, options, context)?;
-    // Failed runs are ordered by sequence number and then by time, and the oldest are deleted first. The number of this
-    // run must therefore not be lower than that of an earlier failure. It was derived from the receipts of published
-    // archives, so it can be lower if the user has moved those receipts away.
+    // `join_series` has derived the sequence number from the receipts of published archives. If the user has moved
+    // those receipts away, the number starts again at 1, while an older failure report may have the number 7. If this
+    // run then failed, its report would count as the older one and be deleted first. Raising the number prevents that.
     receipt.sequence = receipt.sequence.max(directory.last_failed_sequence(&series.id));
     Ok(InspectedBackup { inspection, directory, series, pruner })
 }
@@ -228,126 +233,6 @@ fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetDirect
         }
         context.check_stop()?;
         std::thread::sleep(LOCK_INTERVAL);
-    }
-}
-
-/// A backup whose preconditions have been checked.
-struct PreparedBackup {
-    archive: PendingArchive,
-    writer: ArchiveWriter,
-    /// The digests that `writer` computes.
-    writer_hashes: HashAlgorithms,
-    encoding: ArchiveEncoding,
-    verified: VerifiedBytes,
-    verify: VerifyOptions,
-}
-
-/// Makes room for the archive, creates its hidden file, and decides how it will be verified.
-fn prepare(
-    inspected: &mut InspectedBackup,
-    options: &BackupOptions,
-    context: &BackupContext,
-    result: &mut BackupResult,
-) -> Result<PreparedBackup, BackupError> {
-    let InspectedBackup { inspection, directory, series, pruner } = inspected;
-    if let Some(latest) = latest_good(series).and_then(|latest| directory.full_receipt(&latest.archive)) {
-        result.earlier_warnings = EarlierWarnings::of(&latest);
-    }
-    let encoding = options.encoding_for(inspection.format);
-    result.receipt.archive = options.file_name(&inspection.name, inspection, &encoding);
-    identify_secrets(&mut result.receipt, inspection, series, pruner, options)?;
-
-    // If the product cannot estimate its size, the archive is probably as large as the latest one.
-    let probable_bytes = inspection.expected_bytes.or(latest_good(series).map(|latest| latest.bytes));
-    if directory.lacks_space_for(probable_bytes.unwrap_or(0)) {
-        result.add_expired(pruner.make_room(&assume_passed(&result.receipt, series)));
-    }
-
-    let receipt = &mut result.receipt;
-    let can_verify_file = encoding.encryption.is_none() || options.can_decrypt;
-    let verified = if can_verify_file { VerifiedBytes::AsWritten } else { VerifiedBytes::BeforeEncryption };
-
-    // The receipt and the read-back need at least one digest.
-    let requested = options.verify.read.archive_hashes;
-    let hashes = if requested.any() { requested } else { HashAlgorithms::SHA256 };
-    // The file is hashed only once. If the verifier reads the bytes as they are written, it computes the digests.
-    // Otherwise the writer computes them.
-    let (writer_hashes, verifier_hashes) = match verified {
-        VerifiedBytes::AsWritten => (HashAlgorithms::NONE, hashes),
-        VerifiedBytes::BeforeEncryption => (hashes, HashAlgorithms::NONE),
-    };
-    let (archive, writer) = create_archive(directory, receipt, inspection, &encoding, writer_hashes, options, context)?;
-
-    let mut verify = options.verify.clone();
-    verify.read.archive_hashes = verifier_hashes;
-    receipt.sealed = Some(encoding_info(&encoding, inspection.format));
-    receipt.set_verified(verified);
-
-    if verify.previous_bytes.is_none()
-        && let Some(previous) = latest_comparable(receipt, series, pruner)
-    {
-        verify.previous_bytes = receipt.comparable_bytes(previous);
-        receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
-    }
-    Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify })
-}
-
-/// Returns the receipt of the latest archive that still exists and has a comparable size. The verifier compares the new
-/// archive's size with it.
-fn latest_comparable<'s>(receipt: &Receipt, series: &'s JoinedSeries, pruner: &Pruner) -> Option<&'s Receipt> {
-    series.receipts.iter().rfind(|previous| pruner.is_present(previous) && receipt.comparable_bytes(previous).is_some())
-}
-
-/// Creates the hidden file of the archive. Several backups of a host can start in the same second, so if the name is
-/// taken, this tries names with later times and updates `receipt`.
-fn create_archive(
-    directory: &TargetDirectory,
-    receipt: &mut Receipt,
-    inspection: &Inspection,
-    encoding: &ArchiveEncoding,
-    hashes: HashAlgorithms,
-    options: &BackupOptions,
-    context: &BackupContext,
-) -> Result<(PendingArchive, ArchiveWriter), PublishError> {
-    let mut later_names = options.later_names(inspection, context);
-    loop {
-        let created = directory.create_archive(&receipt.archive, inspection.expected_bytes, hashes);
-        let is_taken = matches!(created, Err(PublishError::Exists { .. }));
-        match later_names.next() {
-            Some(name) if is_taken => receipt.archive = options.file_name(&name, inspection, encoding),
-            _ => return created,
-        }
-    }
-}
-
-/// Gives the archive another suffix while it is still empty. An upload to an object store cannot be renamed, so the
-/// archive is created again. If that fails, the first name is kept, because a wrong suffix is better than no backup.
-fn change_suffix(
-    suffix: String,
-    inspected: &mut InspectedBackup,
-    prepared: &mut PreparedBackup,
-    options: &BackupOptions,
-    context: &BackupContext,
-    receipt: &mut Receipt,
-) {
-    let InspectedBackup { inspection, directory, .. } = inspected;
-    if inspection.suffix.as_ref() == Some(&suffix) {
-        return;
-    }
-    inspection.suffix = Some(suffix);
-
-    let new_name = options.file_name(&inspection.name, inspection, &prepared.encoding);
-    let first_name = std::mem::replace(&mut receipt.archive, new_name);
-    match create_archive(directory, receipt, inspection, &prepared.encoding, prepared.writer_hashes, options, context) {
-        Ok((archive, writer)) => {
-            // These assignments drop the first archive, which removes it.
-            prepared.writer = writer;
-            prepared.archive = archive;
-        }
-        Err(error) => {
-            receipt.archive = first_name;
-            receipt.add_warning(format!("the suffix of the archive does not match its content: {error}"));
-        }
     }
 }
 
@@ -377,7 +262,7 @@ fn run(
     }
     let written = record_stream(streamed, verified, result);
 
-    let has_passed = has_passed(*format, result);
+    let has_passed = check_verdict_and_encryption(*format, result);
     if has_passed && let Some(outcome) = &result.outcome {
         if let Some(totals) = outcome.totals {
             result.receipt.set_content_bytes(totals.payload_bytes);
@@ -429,11 +314,11 @@ fn keep_or_discard_failed(
     // An incomplete archive that has filled the disk would block the next backup.
     let has_filled_disk = result.is_out_of_space() && !result.is_complete;
 
+    let keeps_only_report = is_empty || is_unencrypted || has_filled_disk;
+
     let kept = match options.on_failure {
         OnFailure::Discard => archive.discard().map(|()| None),
-        OnFailure::Keep | OnFailure::KeepNewest(_) if is_empty || is_unencrypted || has_filled_disk => {
-            archive.keep_report(&report).map(Some)
-        }
+        OnFailure::Keep | OnFailure::KeepNewest(_) if keeps_only_report => archive.keep_report(&report).map(Some),
         OnFailure::Keep | OnFailure::KeepNewest(_) => archive.keep_failed(&report),
     };
     match kept {
@@ -442,6 +327,7 @@ fn keep_or_discard_failed(
     }
 }
 
+/// Writes the PAR2 files, if the user asked for them. They hold recovery data that can repair a damaged archive.
 fn write_parity(
     directory: &TargetDirectory,
     name: &str,
@@ -475,8 +361,9 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
     }
 
     // Older failed archives are deleted if this run has added an archive or a report, or if the disk is full.
+    let has_added_file = result.published.is_some() || result.failed_file.is_some();
     if let OnFailure::KeepNewest(max_count) = options.on_failure
-        && (result.published.is_some() || result.failed_file.is_some() || is_out_of_space)
+        && (has_added_file || is_out_of_space)
     {
         result.expired_failed = directory.delete_expired_failed(max_count, &series.id, result.failed_file.as_deref());
     }
@@ -533,7 +420,7 @@ fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut B
 
 /// Returns whether the archive passed verification. If the product was supposed to encrypt the archive and did not,
 /// this adds an error to `result` and returns `false`.
-fn has_passed(format: ProductFormat, result: &mut BackupResult) -> bool {
+fn check_verdict_and_encryption(format: ProductFormat, result: &mut BackupResult) -> bool {
     let Some(outcome) = result.outcome.as_ref().filter(|outcome| outcome.verdict == Verdict::Pass) else {
         return false;
     };

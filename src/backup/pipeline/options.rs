@@ -1,4 +1,7 @@
 //! Defines the options that all products share, and derives the file name of the archive from them.
+//!
+//! A *product* is the thing that is backed up, such as Docker Swarm. A *receipt* is the JSON file next to an archive
+//! that describes its run. A *series* consists of the successive backups of the same thing.
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -28,7 +31,8 @@ pub struct BackupOptions {
     pub name: Option<String>,
     /// The name of the series that the archive belongs to. The default is [`Inspection::family`].
     pub series: Option<String>,
-    /// Identifies the entry of the backup plan that this run executes, if several entries share one series.
+    /// A backup plan is a file that lists several backups. If some of its entries share one series, this identifies the
+    /// entry that this run executes.
     pub plan_entry: Option<String>,
     /// The compression and encryption of the archive. They are ignored if the product encrypts the archive itself.
     pub encoding: ArchiveEncoding,
@@ -66,6 +70,7 @@ impl BackupOptions {
         check_mounted(directory, Path::new("/etc/fstab"), self.required_mount.as_deref())
     }
 
+    /// Returns the encoding that veritar applies. It applies none to an archive that the product has already encrypted.
     pub(super) fn encoding_for(&self, format: ProductFormat) -> ArchiveEncoding {
         match format {
             ProductFormat::Tar => self.encoding.clone(),

@@ -7,6 +7,10 @@
 //! BeforeEncryption:  product ─► Tee ─┬─► encoder ─► file
 //!                                    └─► verifier
 //! ```
+//!
+//! The *product* is the source of the backup, and the *encoder* compresses and encrypts. Normally the verifier reads
+//! the bytes as they are written to the file. If veritar has no key to decrypt those, the verifier reads them before
+//! they are encrypted.
 
 use std::io::{self, Write};
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Relates a new backup to the earlier ones in the target directory. A real run and a dry run do this in the same way.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. The *secrets* of a backup are the passphrases and keys that are needed to restore it.
 
 use veritar_core::{escaped_path, escaped_short};
 use veritar_verify::document::{Overall, Receipt};
@@ -33,6 +36,7 @@ pub(super) fn join_series(
         }
     }
 
+    // A shared series belongs to no machine, so the receipt does not name one.
     let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
     receipt.inherit_sizes(&series.receipts);
@@ -103,8 +107,8 @@ pub(super) fn latest_good(series: &JoinedSeries) -> Option<&Receipt> {
     series.receipts.iter().rfind(|receipt| receipt.has_passed())
 }
 
-/// Returns the receipt that the backup will have if it passes. While the size of the backup is unknown, the size of the
-/// latest good backup is used.
+/// Returns the receipt that the backup will have if it passes, so that deletions can be planned in advance. While the
+/// size of the backup is unknown, the size of the latest good backup is used.
 pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt {
     let mut assumed = receipt.clone();
     assumed.verdict = Overall::Pass;

@@ -5,6 +5,10 @@
 //! is kept, is intact now, backs up the same thing, opens with the same secret, and is not much smaller. This module
 //! does no I/O. When it needs to know whether an archive is intact, it lists the archive in [`DeletionPlan::to_check`],
 //! and the caller checks it.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. The *secret* of an archive is the passphrase or key that decrypts it. The user's
+//! *decisions* are made with `veritar series`, for example to accept a new host name or a new secret.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +31,8 @@ pub enum ArchiveCondition {
     Unverifiable(String),
     /// The file is gone, and only its receipt exists.
     Missing,
-    /// The archive is about to be written. The policy counts it, but it cannot be a witness.
+    /// The archive is about to be written. It takes up a place in the retention policy, such as one of `--keep-last 3`,
+    /// but it cannot be a witness.
     NotWritten,
 }
 
@@ -196,6 +201,7 @@ struct WitnessConditions<'a> {
     /// The host name before the last rename. The rename is only assumed, and the old name may belong to a clone that
     /// still exists. An archive under the new name must therefore not replace one under the old name.
     previous_host: Option<&'a str>,
+    /// This is set if the user accepted a change of secret with an earlier release of veritar.
     released: Option<ReleasedSecrets<'a>>,
 }
 
@@ -240,14 +246,19 @@ impl<'a> WitnessConditions<'a> {
         }
     }
 
-    /// Returns whether two archives of this series certainly hold the same host's data. This is only in doubt if the
-    /// older archive was written under the previous host name.
+    /// Returns whether two archives of this series certainly hold the same host's data. The only doubtful case is a
+    /// recent rename. If `web1` seems to have become `web2`, then `web2` may really be a clone, and its archives must
+    /// not replace those of `web1`.
     fn backs_up_the_same(&self, newer: &Receipt, old: &Receipt) -> bool {
         let Some((new_machine, old_machine)) = newer.machine.as_ref().zip(old.machine.as_ref()) else { return true };
         // Different machine identifiers in one series mean that the user has declared them to be the same host.
-        let are_joined = new_machine.id != old_machine.id;
+        if new_machine.id != old_machine.id {
+            return true;
+        }
+
         let old_host = self.decisions.host_of(old);
-        are_joined || old_host == self.decisions.host_of(newer) || old_host != self.previous_host
+        let spans_last_rename = old_host == self.previous_host && old_host != self.decisions.host_of(newer);
+        !spans_last_rename
     }
 
     /// Returns whether the secret of `newer` opens `old`, or the user has accepted the change between their secrets.
@@ -270,6 +281,7 @@ struct ReleasedSecrets<'a> {
 
 impl<'a> ReleasedSecrets<'a> {
     fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Option<Self> {
+        // If `accepted` is set, the decision has the current format, which names the new secret.
         let decision = decisions.series.get(&series.name).filter(|decision| decision.accepted.is_none())?;
         let ids = &decision.released_secrets;
         let successor = archives.iter().find(|archive| !ids.contains(archive.receipt.stored_secret_id()))?;
@@ -279,7 +291,8 @@ impl<'a> ReleasedSecrets<'a> {
     /// Returns whether `old` is from before the accepted change, and `newer` has the secret from after it.
     fn allows(&self, newer: &Receipt, old: &Receipt) -> bool {
         let existed_before = old.order_in_series() < self.successor.order_in_series();
-        existed_before && self.ids.contains(old.stored_secret_id()) && newer.secret_opens(self.successor)
+        let has_old_secret = existed_before && self.ids.contains(old.stored_secret_id());
+        has_old_secret && newer.secret_opens(self.successor)
     }
 }
 

@@ -1,5 +1,7 @@
 //! Implements [`Files`] and publishing for a directory on a disk. An archive is written to a hidden file, which is
 //! renamed once everything else has succeeded.
+//!
+//! *Publishing* gives an archive its final name, and writes its *receipt*, the JSON file that describes the run.
 
 use std::fs::File;
 use std::io::{self, Read, Seek as _};
@@ -155,8 +157,7 @@ struct HiddenArchive {
     name: String,
     /// The name of the hidden file.
     partial: String,
-    /// The handle from when the hidden file was created. It is closed once the file is renamed or removed, because an
-    /// open file keeps its space.
+    /// The open hidden file. It is `None` once the file has been renamed or removed, and `drop` then has nothing to do.
     file: Option<File>,
 }
 
@@ -234,8 +235,8 @@ impl HiddenArchive {
 
     fn remove(&mut self) -> Result<(), PublishError> {
         if let Some(file) = self.file.take() {
-            // The file is truncated first. A child process that is just starting has a copy of the descriptor, so
-            // removing the file alone would not free its space.
+            // A removed file keeps its space while any process has it open. A child process has a copy of every
+            // descriptor between `fork` and `exec`, so the file is truncated to free the space at once.
             let _ = file.set_len(0);
             drop(file);
             self.dir.remove(&self.partial).map_err(PublishError::io("remove", self.partial_path()))?;

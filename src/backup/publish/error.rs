@@ -1,4 +1,7 @@
 //! Defines [`PublishError`], and the advice that its messages give for common I/O errors.
+//!
+//! *Publishing* gives a verified archive its final name, and writes its *receipt*, the JSON file that describes the
+//! run.
 
 use std::io;
 use std::path::PathBuf;

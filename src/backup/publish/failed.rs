@@ -1,4 +1,8 @@
 //! Deletes older failed archives and their reports, for `--keep-failed`.
+//!
+//! A failed run leaves its archive as `NAME.failed`, and a report as `NAME.failed.json`. The report has the same format
+//! as the receipt of a good archive. The limit applies separately to each *series*, which consists of the successive
+//! backups of the same thing.
 
 use std::num::NonZeroUsize;
 use std::path::Path;
@@ -45,6 +49,16 @@ struct FailedRun {
     receipt: Receipt,
 }
 
+/// The key that sorts failed runs from oldest to newest. The fields are compared in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RunOrder {
+    is_current: bool,
+    sequence: u64,
+    created: jiff::Timestamp,
+    number: u32,
+    archive: String,
+}
+
 /// Calls `delete` for all but the newest `max_count` failed runs of `series`.
 fn expire(
     files: &dyn Files,
@@ -59,13 +73,17 @@ fn expire(
         Vec::new()
     });
 
-    // Consecutive failures share one sequence number, so only their times order them. The current run is sorted last
-    // explicitly, in case the clock was set back.
+    // Only a published archive advances the sequence number, so consecutive failures are ordered by their times. The
+    // current run is sorted last explicitly, in case the clock was set back.
     let current = current.and_then(Path::file_name);
-    runs.sort_by_cached_key(|run| {
-        let is_current = current.is_some_and(|name| name == run.archive.as_str() || name == run.report.as_str());
-        (is_current, run.receipt.sequence, run.receipt.created, run.number, run.archive.clone())
+    runs.sort_by_cached_key(|run| RunOrder {
+        is_current: current.is_some_and(|name| name == run.archive.as_str() || name == run.report.as_str()),
+        sequence: run.receipt.sequence,
+        created: run.receipt.created,
+        number: run.number,
+        archive: run.archive.clone(),
     });
+    // The newest runs are kept, so they are taken off the list.
     runs.truncate(runs.len().saturating_sub(max_count.get()));
 
     for run in runs {
@@ -84,7 +102,7 @@ fn expire(
 
 /// Returns the failed runs of `series`, except for those that the user has put a hold on.
 fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, PublishError> {
-    // Without a name, the product was never inspected, and the run belongs to no series.
+    // The name is empty if the run failed before its series was known.
     if series.name.is_empty() {
         return Ok(Vec::new());
     }
@@ -101,8 +119,8 @@ fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, P
         runs.push(FailedRun { archive, report: report.clone(), number, state, receipt: receipt.without_details() });
     }
 
-    // The series of a report can depend on the receipts, so both are passed. The IDs of the reports come first, and
-    // `zip` below stops after them.
+    // `ids` returns the series of each document. It needs the receipts of the good archives as context, for example to
+    // recognise a renamed host. Only the first results, which belong to `runs`, are used.
     let ids = history.decisions.ids(runs.iter().map(|run| &run.receipt).chain(&history.receipts));
     let mut selected = Vec::new();
     for (run, id) in runs.into_iter().zip(ids) {

@@ -3,6 +3,9 @@
 //! A hold is the file `ARCHIVE.hold`, which contains the reason. The file is not hidden, so that it is copied together
 //! with the archive. The hold is also listed in the series decisions, because earlier releases of veritar look only
 //! there.
+//!
+//! The *series decisions* are a JSON file in the target directory, which stores what the user has decided with `veritar
+//! series`.
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,9 @@
 //!
 //! As in restic, an archive is kept if any option keeps it. Archives are only compared with each other, never with the
 //! current time, so nothing expires because backups stopped or a clock is wrong.
+//!
+//! The policy applies to one *series*, which consists of the successive backups of the same thing. An archive that no
+//! option keeps has *expired*. It is only deleted if a newer archive can replace it, which `deletion_plan.rs` decides.
 
 use std::collections::BTreeSet;
 
@@ -192,7 +195,8 @@ fn year_of(date: Date) -> Period {
 ///
 /// An archive whose time contradicts the order was made with a wrong clock, and gets the age of the next newer archive.
 ///
-/// The age is the sum of the gaps between the backups, with long gaps [shortened](Gaps::shorten).
+/// The age is the sum of the gaps between the backups, with long gaps [shortened](Gaps::shorten). For example, backups
+/// on the days 1, 2, 3 and 100 get the ages 3, 2, 1 and 0 days.
 fn ages(times: &[Timestamp]) -> Vec<i64> {
     let times: Vec<i64> = times.iter().map(|created| created.as_second()).collect();
     let is_trusted = longest_ascent(&times);
@@ -234,9 +238,9 @@ impl Gaps {
 
     /// Returns how much of `gap` counts towards the age of the archives before it.
     ///
-    /// A clock that jumped leaves one long gap, just like a pause in the backups, and that must not make all earlier
-    /// archives expire. The longest gap therefore counts as one usual gap. Any other gap counts as at most two usual
-    /// gaps plus one day.
+    /// A long gap appears if the clock jumps or the backups pause. It must not make all earlier archives expire at
+    /// once. The longest gap therefore counts as one usual gap. Any other gap counts as at most two usual gaps plus one
+    /// day.
     fn shorten(&self, gap: i64) -> i64 {
         let is_longest = gap > self.second_longest;
         if is_longest { self.usual } else { gap.min(2 * self.usual + DAY) }

@@ -24,8 +24,8 @@ pub(super) struct DirectoryLock(File);
 
 impl Drop for DirectoryLock {
     fn drop(&mut self) {
-        // Closing the file is not enough, because a child process that is just starting still has a copy of the
-        // descriptor.
+        // Closing the file only releases the lock if no copy of the descriptor exists. A child process has such a
+        // copy between `fork` and `exec`.
         let _ = self.0.unlock();
     }
 }

@@ -1,5 +1,5 @@
-//! Checks that the disk for the archives is mounted. If it were not, the archives would fill the file system that
-//! contains its mount point.
+//! Checks that the disk for the archives is mounted. Without the mount, `/mnt/backups` is an ordinary directory, and
+//! the archives would fill the root file system.
 
 use std::ffi::OsString;
 use std::fs;
@@ -20,7 +20,7 @@ const MOUNTS: &str = "/proc/self/mountinfo";
 /// # Errors
 /// Fails if the disk is not mounted, or the mounts cannot be read.
 pub fn check_mounted(directory: &Path, fstab: &Path, required: Option<&Path>) -> Result<(), PublishError> {
-    // Opening the directory makes autofs mount it.
+    // With an automounter (autofs), the disk is only mounted when someone opens the directory.
     let _open = Dir::open(directory)?;
     let directory = real_path(directory);
 
@@ -38,12 +38,13 @@ pub fn check_mounted(directory: &Path, fstab: &Path, required: Option<&Path>) ->
         return Ok(());
     }
 
-    let mounted = mount_point_of(&directory).map_err(PublishError::io("read", MOUNTS.into()))?;
+    let actual_mount_point = mount_point_of(&directory).map_err(PublishError::io("read", MOUNTS.into()))?;
     for (mount_point, reason) in expected {
         let real = real_path(&mount_point);
         let problem = if !directory.starts_with(&real) {
             format!("does not hold {}: name the mount point above it", escaped_path(&directory))
-        } else if !mounted.starts_with(&real) {
+        } else if !actual_mount_point.starts_with(&real) {
+            // The directory is on a file system that is mounted higher up, such as `/` instead of `/mnt/backups`.
             format!("is not mounted, {reason}: mount it first")
         } else {
             continue;

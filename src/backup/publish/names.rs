@@ -1,5 +1,9 @@
 //! Builds and recognises the file names in the target directory: those of archives, receipts, failed archives, reports
 //! and partial files.
+//!
+//! For an archive `NAME`, the receipt `NAME.manifest.json` describes its run. If the run fails, it leaves `NAME.failed`
+//! and the report `NAME.failed.json` instead. A *partial* file is still being written, and has a hidden name until it
+//! is complete.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
@@ -97,11 +101,13 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
     if number <= 1 { format!("{archive}{FAILED_SUFFIX}") } else { format!("{archive}{FAILED_SUFFIX}.{number}") }
 }
 
-/// Returns the name of the report on a run on this machine that was refused before it wrote anything.
+/// Returns the name of the report on a *refused* run, which is one that failed before it started to write an archive.
+/// The name includes this host, so that hosts do not overwrite each other's reports.
 pub(super) fn refused(receipt: &Receipt) -> String {
     // A machine can have several command backups, so the file name includes the name of the backup. For every other
     // product, a machine has only one series, so the product and the host are enough.
     let name = if receipt.product == "command" { base_name_str(&receipt.family) } else { "" };
+    // If the run executes an entry of a backup plan, the name of that entry is used instead.
     let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };
     format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), sanitize(name))
@@ -149,7 +155,8 @@ pub(super) fn host_of_partial(name: &str) -> Option<&str> {
     };
     let (name, digits) = name.strip_prefix('.')?.rsplit_once(PARTIAL_INFIX)?;
     let (host, random) = digits.split_once('-')?;
-    (!name.is_empty() && is_hex(host) && is_hex(random)).then_some(host)
+    let is_partial = !name.is_empty() && is_hex(host) && is_hex(random);
+    is_partial.then_some(host)
 }
 
 #[cfg(test)]

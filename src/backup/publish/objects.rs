@@ -49,7 +49,7 @@ impl ObjectDirectory {
         Self { path: url.to_string().into(), url, listed: Mutex::default(), receipts: Mutex::default() }
     }
 
-    /// Lists the directory, which shows whether the store can be used.
+    /// Opens the directory and lists it once, so that a store that cannot be used causes an error now.
     pub(super) fn open(url: &ObjectUrl) -> Result<Self, PublishError> {
         let directory = Self::new(url);
         directory.list()?;
@@ -165,8 +165,10 @@ impl Files for ObjectDirectory {
     fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
         let write = || {
             let url = self.url_of(name)?;
-            // The object may exist because this request was retried after a lost answer. It then has our content.
-            Ok(url.put_new(bytes.to_vec())? || url.read_up_to(bytes.len() as u64 + 1)? == bytes)
+            let was_created = url.put_new(bytes.to_vec())?;
+            // If an answer is lost, the request is retried and finds the object of its own first attempt. The content
+            // shows whether that is what happened.
+            Ok(was_created || url.read_up_to(bytes.len() as u64 + 1)? == bytes)
         };
         let is_ours = write().map_err(PublishError::io("write", self.path_of(name)))?;
         if is_ours { Ok(()) } else { Err(PublishError::Exists { path: self.path_of(name) }) }
@@ -268,7 +270,8 @@ impl Unpublished for PendingUpload {
 
         let upload = lock(&self.upload).take().ok_or_else(|| rejected("it was published already"))?;
         let finished = upload.finish();
-        let object = match (finished, self.directory.url_of(&self.name).and_then(|url| url.object())) {
+        let stored = self.directory.url_of(&self.name).and_then(|url| url.object());
+        let object = match (finished, stored) {
             // An object of the right size is accepted even after an error, because the upload may have succeeded and
             // only its confirmation was lost.
             (_, Ok(object)) if object.info().bytes == written.bytes() => object,

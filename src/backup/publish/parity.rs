@@ -1,5 +1,7 @@
 //! Writes the PAR2 files of a published archive: a volume with the recovery data, and then an index. Each file gets its
 //! name only when it is complete.
+//!
+//! PAR2 is a standard format for recovery data, from which a damaged file can be repaired.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,7 +35,8 @@ impl TargetDirectory {
         }
 
         let content = files.read_at(&layout.archive).map_err(PublishError::io("read", archive.archive.clone()))?;
-        // One digest is enough, and BLAKE3 is faster.
+        // The archive is hashed while it is read, to detect any change since it was written. One digest is enough for
+        // that, and BLAKE3 is the faster one.
         let use_blake3 = archive.digests.blake3.is_some();
         let mut index = Vec::new();
         files.write_large(volume_name, &mut |mut volume| {
@@ -45,7 +48,8 @@ impl TargetDirectory {
             // PAR2 files of a damaged archive would preserve the damage.
             let read = hasher.finish();
             let written = archive.digests;
-            if read.blake3.or(read.sha256) != written.blake3.or(written.sha256) {
+            let is_unchanged = if use_blake3 { read.blake3 == written.blake3 } else { read.sha256 == written.sha256 };
+            if !is_unchanged {
                 return Err(io::Error::other(
                     "the archive has changed since it was verified; check the disk or the store",
                 ));

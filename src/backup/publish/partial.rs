@@ -58,15 +58,17 @@ pub(super) fn remove_leftovers(dir: &Dir) -> Result<Vec<Leftover>, PublishError>
     }
 
     // A file server may map user IDs and has its own clock, so the user ID and the time are taken from a new file. If
-    // that file cannot be created, `now` is the earliest possible time, so no other host's file counts as abandoned.
+    // that fails, `now` is the earliest possible time. All files of other hosts then look recent, and are kept.
     let (own_uid, now) = new_file_attributes(dir).unwrap_or((rustix::process::geteuid().as_raw(), i64::MIN));
     let mut leftovers = Vec::new();
     for (name, host) in partials {
         let Ok(Some(stat)) = dir.stat(name) else { continue };
         let is_own_file = dir::is_regular_file(&stat) && stat.st_uid == own_uid;
+        let is_from_other_host = host != *HOST;
+        let is_recent = now.saturating_sub(dir::modified(&stat)) < MAX_IDLE_SECONDS;
         let kept = if !is_own_file {
             Some("another user owns it")
-        } else if host != *HOST && now.saturating_sub(dir::modified(&stat)) < MAX_IDLE_SECONDS {
+        } else if is_from_other_host && is_recent {
             Some("another host may be writing it; it is removed when it has not changed for a day")
         } else if !dir.open_file(name).is_ok_and(|file| file.try_lock().is_ok()) {
             // If the directory's lock file was deleted, another run may still be active. Such a run holds a lock on its

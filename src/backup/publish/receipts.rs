@@ -1,4 +1,9 @@
 //! Reads the receipts and failure reports in a target. This takes no lock and reads no archive.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. A failed run leaves a *report* in the same format instead. A *refused* run is one that
+//! failed before it started to write an archive. The *decisions* are what the user has decided with `veritar series`,
+//! such as renaming a series.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -48,14 +53,15 @@ fn read_decisions<T: DeserializeOwned + Default>(files: &dyn Files, name: &str) 
 pub struct History {
     /// The names of all files in the directory, sorted.
     pub names: Vec<String>,
-    /// All readable receipts, oldest first and without their details.
+    /// All readable receipts, oldest first. Bulky details, such as the verifier's report, are left out.
     pub receipts: Vec<Receipt>,
     /// An error for each receipt that cannot be read. Such a receipt may belong to another host, so it must not prevent
     /// this host's backups.
     pub unreadable: Vec<PublishError>,
     /// The decisions that the user has made with `veritar series`.
     pub decisions: SeriesDecisions,
-    /// The error from reading the decisions, if any. It must not prevent a backup, but it prevents all deletions.
+    /// The error from reading the decisions, if any. Backups continue despite this error. Deletions do not, because the
+    /// decisions may protect an archive.
     pub invalid_decisions: Option<PublishError>,
 }
 
@@ -129,7 +135,7 @@ pub(crate) struct FoundReceipt {
     /// Whether the file is the report on a failed run.
     pub is_failure: bool,
     /// Whether the file is an empty report. A failed run leaves an empty file if it cannot write the content.
-    pub is_bare_failure: bool,
+    pub is_empty_report: bool,
     /// Whether the archive of a receipt exists, and has the size that the receipt gives.
     pub has_archive: bool,
     /// The PAR2 files that the receipt lists but that do not exist.
@@ -166,8 +172,8 @@ pub(crate) fn survey(
         let has_archive = !is_failure && receipt.as_ref().is_ok_and(is_present);
         let parity = receipt.iter().flat_map(names::parity);
         let missing_parity = parity.filter(|file| !is_file(&*files, file)).cloned().collect();
-        let is_bare_failure = names::is_refused(&file) && matches!(files.state(&file), Ok(FileState::File(0)));
-        found.push(FoundReceipt { file, is_failure, is_bare_failure, has_archive, missing_parity, receipt });
+        let is_empty_report = names::is_refused(&file) && matches!(files.state(&file), Ok(FileState::File(0)));
+        found.push(FoundReceipt { file, is_failure, is_empty_report, has_archive, missing_parity, receipt });
     }
     Ok((found, decisions(&*files)))
 }

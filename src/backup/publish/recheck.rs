@@ -1,4 +1,6 @@
 //! Reads a stored archive again, and compares it with the digest in its receipt. This needs no passphrase.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};

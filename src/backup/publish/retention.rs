@@ -3,6 +3,9 @@
 //!
 //! Archives are found by their receipts, so a file without a receipt is never touched. If one archive cannot be read or
 //! deleted, the others are still processed.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. PAR2 files hold recovery data for an archive, and are deleted with it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

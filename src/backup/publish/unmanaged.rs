@@ -1,4 +1,7 @@
 //! Finds archives that have no usable receipt. Retention neither counts nor deletes them, so the user must be told.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. The retention policy finds archives only
+//! through their receipts.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -35,10 +38,17 @@ impl History {
 
     /// Returns whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.
     fn is_archive(&self, name: &str) -> bool {
-        if names::check(name).is_err() || names::held_archive_of(name).is_some() || par2_base(name).is_some() {
+        let is_hold_or_par2 = names::held_archive_of(name).is_some() || par2_base(name).is_some();
+        if names::check(name).is_err() || is_hold_or_par2 {
             return false;
         }
+        if self.has_file(&names::receipt(name)) || has_archive_suffix(name) {
+            return true;
+        }
+
+        // An archive with any other suffix is recognised by the time in its name. A sidecar file such as `NAME.sha256`
+        // has that time as well, but `NAME` exists next to it.
         let is_sidecar = name.rsplit_once('.').is_some_and(|(archive, _)| self.has_file(archive));
-        self.has_file(&names::receipt(name)) || has_archive_suffix(name) || (has_time_suffix(name) && !is_sidecar)
+        has_time_suffix(name) && !is_sidecar
     }
 }

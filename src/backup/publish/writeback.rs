@@ -1,4 +1,6 @@
 //! Writes dirty pages to the disk on another thread while the archive grows, so that the final fsync is short.
+//!
+//! Dirty pages are data that the kernel has accepted but still holds only in memory.
 
 use std::fs::File;
 use std::io;
@@ -37,6 +39,7 @@ impl Writeback {
         }
         self.unsynced = 0;
         match self.thread.as_ref().map(|(requests, _)| requests.try_send(())) {
+            // The thread only ends early if an fdatasync has failed. `finish` returns that error.
             Some(Err(TrySendError::Disconnected(()))) => self.finish(),
             // A full queue is fine, because the pending request also covers these bytes.
             _ => Ok(()),

@@ -16,8 +16,9 @@ use super::{PublishError, PublishedArchive, names};
 
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// The number of bytes from the start of the archive that are remembered, so that the receipt can store the encryption
-/// header. This is enough for the session keys of a hundred recipients with RSA-4096.
+/// The number of bytes from the start of the archive that are remembered. An encrypted archive begins with a header
+/// that holds its key, and the receipt stores a copy of that header for repairs. This size is enough for a hundred
+/// recipients with RSA-4096 keys.
 const START_BYTES: usize = 64 << 10;
 
 /// The destination of an archive's bytes.

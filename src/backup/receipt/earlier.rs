@@ -1,4 +1,7 @@
 //! Remembers the warnings of the previous backup, so that a receipt can say which warnings are new.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *finding* is a problem that the verifier
+//! reports, and its *code* names the kind of problem, such as `tar/no-files`.
 
 use std::collections::BTreeSet;
 

@@ -11,7 +11,7 @@ use sequoia_openpgp::parse::{Cookie, Parse as _};
 use sequoia_openpgp::types::AEADAlgorithm;
 use veritar_core::to_usize;
 
-/// The tag of the standard encrypted data packet.
+/// The tag (type number) of the standard encrypted data packet.
 const SEIPD: u8 = 18;
 
 /// The tag of GnuPG's own AEAD packet.
@@ -47,7 +47,8 @@ pub(super) fn encryption_header(start: &[u8]) -> Option<&[u8]> {
             position += used;
         }
 
-        if parameters.len() == parameter_bytes(tag, &parameters)? {
+        let is_complete = parameters.len() == parameter_bytes(tag, &parameters)?;
+        if is_complete {
             return start.get(..position);
         }
 

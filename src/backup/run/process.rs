@@ -1,7 +1,7 @@
 //! Starts, monitors and terminates a child process that leads its own process group.
 //!
-//! Dropping a [`ChildProcess`] terminates the group and waits for it. Signals are only sent before the child is reaped,
-//! because the system may then reuse the group's ID.
+//! Dropping a [`ChildProcess`] terminates the group and waits for it. A child is *reaped* when its exit status is
+//! collected. The system may then reuse its ID for another group, so signals are only sent before that point.
 
 use std::ffi::OsStr;
 use std::io::{self, Read as _, Write as _};
@@ -82,7 +82,7 @@ impl ChildProcess {
         builder.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
 
         let mut child = builder.spawn().map_err(|error| match error.kind() {
-            // The file exists, so what is missing is the interpreter in its first line.
+            // If the program itself exists, the missing file is the interpreter that its `#!` line names.
             io::ErrorKind::NotFound if is_existing_path(&command.program) => CommandFailure::NotExecutable(error),
             io::ErrorKind::NotFound => CommandFailure::NotFound,
             io::ErrorKind::PermissionDenied => CommandFailure::NotExecutable(error),
@@ -178,8 +178,8 @@ impl ChildProcess {
         Ok(is_readable)
     }
 
-    /// Writes as much to stdin as fits. It is not an error if the program does not read all its input, because only its
-    /// exit code decides.
+    /// Writes as much to stdin as fits, and closes it at the end of the input or after an error. A program may ignore
+    /// the rest of its input. Only its exit code decides whether it has failed.
     fn write_stdin(&mut self) {
         let Some((stdin, rest)) = &mut self.stdin else { return };
         match stdin.write(rest) {
@@ -218,8 +218,7 @@ impl ChildProcess {
         self.signal(Signal::TERM);
         // A stopped process (SIGSTOP, SIGTSTP) would not handle the SIGTERM.
         self.signal(Signal::CONT);
-        // An open stdout means that a background process is still running.
-        self.drain(|process, has_exited| has_exited && (process.stdout.is_none() || process.keeps_descendants));
+        self.drain(|process, has_exited| has_exited && !process.waits_for_descendants());
 
         self.signal(Signal::KILL);
         // This wait is also limited, because a process that hangs in a dead network file system survives even SIGKILL.
@@ -228,6 +227,12 @@ impl ChildProcess {
         }
         self.is_finished = true;
         ExitStatus::Unknown
+    }
+
+    /// Returns whether a process that the program has started is still running, and is supposed to end with it. Such a
+    /// process is noticed because it keeps stdout open.
+    fn waits_for_descendants(&self) -> bool {
+        self.is_stdout_open() && !self.keeps_descendants
     }
 
     /// Waits until `is_done` returns `true` or the grace period is over, and returns whether the program has exited.

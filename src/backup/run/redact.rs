@@ -35,8 +35,8 @@ impl Redactor {
                     patterns.extend([text.to_vec(), quoted(text), percent_encoded(text)].map(Zeroizing::new));
                 }
             }
-            // The base64 pattern omits the final line break of the secret. A program that encodes the line break
-            // produces the same base64, except for the last characters.
+            // The base64 pattern omits the final line break of the secret. If a program encodes the secret with its
+            // line break, the result can differ from the pattern in the last character.
             let whole = secret.reveal().trim_ascii_end();
             if whole.len() >= MIN_LINE_BYTES {
                 patterns.push(Zeroizing::new(STANDARD_NO_PAD.encode(whole).into_bytes()));

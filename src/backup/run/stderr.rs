@@ -158,7 +158,8 @@ impl LineSplitter {
         }
         self.line.extend_from_slice(bytes);
 
-        // An overlong line is split. Its last bytes stay in the buffer, because they may be the start of a secret.
+        // An overlong line is split. Its last `longest` bytes stay in the buffer, because they may be the start of a
+        // secret whose rest has not arrived yet.
         let longest = self.redactor.longest();
         while self.line.len() > MAX_LINE_BYTES.saturating_add(2 * longest) {
             let cut = self.redactor.cut(&self.line, self.line.len() - longest.max(1));
@@ -168,6 +169,7 @@ impl LineSplitter {
         }
     }
 
+    /// Redacts the buffered line, sends it as a progress message, and adds it to the tail together with `terminator`.
     fn end_line(&mut self, terminator: &[u8]) {
         let line = self.redactor.redact(&self.line);
         // `clear` alone would leave the bytes in memory.

@@ -8,6 +8,9 @@
 //! good backup has a time in the future.
 //!
 //! The doc comments of the serialized types are the descriptions in the published JSON Schema.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. A *good* backup has passed verification, and its archive still exists.
 
 mod prometheus;
 mod receipts;
@@ -202,8 +205,11 @@ impl Status {
 
     /// Returns whether another machine writes a series with the same name into the same directory.
     fn has_namesake(&self, series: &Series) -> bool {
-        let key = |series: &Series| [&series.folder, &series.product, &series.name].map(String::clone);
-        self.series.iter().filter(|other| key(other) == key(series)).count() > 1
+        let has_same_name = |other: &&Series| {
+            other.folder == series.folder && other.product == series.product && other.name == series.name
+        };
+        // The count includes `series` itself.
+        self.series.iter().filter(has_same_name).count() > 1
     }
 
     fn add_target(&mut self, target: &Target, expected: &Expectations, now: jiff::Timestamp) {
@@ -312,7 +318,8 @@ impl Series {
         let last_good = runs.iter().copied().rfind(|run| run.kind == RunKind::Good);
         let failures = failures_after(&runs, |run| run.kind == RunKind::Good);
 
-        // Secrets and sizes can only be compared within one entry of a backup plan.
+        // A backup plan can have several entries that write to one series. They may back up different data with
+        // different secrets, so only the runs of the same entry are compared.
         let plan_entry = last_good.and_then(|run| run.receipt.plan_entry.as_ref());
         let is_comparable =
             |run: &&FoundRun| run.kind == RunKind::Good && run.receipt.plan_entry.as_ref() == plan_entry;
@@ -381,27 +388,28 @@ fn check_series(
 ) -> (Overall, Option<String>) {
     // A run that passed resolves the failures before it, even if its archive was moved away later.
     let has_last_run_failed = !failures_after(runs, |run| run.kind != RunKind::Failed).is_empty();
-    let is_unlocked = last_good.is_some_and(|run| run.receipt.is_unlocked());
+    let lacks_object_lock = last_good.is_some_and(|run| run.receipt.is_unlocked());
     let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
 
     match check_last_good(last_good.map(|run| &run.run), max_age) {
         (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
             (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
         }
-        (Overall::Pass, _) if is_unlocked => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
+        (Overall::Pass, _) if lacks_object_lock => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
         (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
         result => result,
     }
 }
 
-/// Returns the failed runs that no success has followed. A success of one entry of a backup plan does not make up for
-/// the failure of another entry.
+/// Returns the failed runs after the last success. If several entries of a backup plan share the series, a failure is
+/// only resolved by a later success of the same entry.
 fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> bool) -> Vec<&'r FoundRun> {
     // A failure without a plan entry is resolved by a success of any entry.
     let is_unresolved = |failure: &&FoundRun| {
         let entry = &failure.receipt.plan_entry;
-        let success = runs.iter().rfind(|run| is_success(run) && (entry.is_none() || run.receipt.plan_entry == *entry));
-        success.is_none_or(|success| failure.is_after(success))
+        let can_resolve = |run: &FoundRun| entry.is_none() || run.receipt.plan_entry == *entry;
+        let last_success = runs.iter().rfind(|run| is_success(run) && can_resolve(run));
+        last_success.is_none_or(|success| failure.is_after(success))
     };
     runs.iter().copied().filter(|run| run.kind == RunKind::Failed).filter(is_unresolved).collect()
 }

@@ -1,4 +1,7 @@
 //! Writes the status of the backups as Prometheus metrics.
+//!
+//! Most metrics have one sample for each *series* of backups, which consists of the successive backups of the same
+//! thing.
 
 use std::io::{self, Write};
 
@@ -6,27 +9,35 @@ use veritar_report::Metrics;
 
 use super::{Series, Status};
 
-/// A metric that is reported for each series. It consists of its name, its help text, and a function that returns its
-/// value.
-type Metric = (&'static str, &'static str, fn(&Series) -> Option<i64>);
+/// A metric that is reported for each series.
+struct Metric {
+    name: &'static str,
+    help: &'static str,
+    /// Returns the value, or `None` if the series has no sample for this metric.
+    value: fn(&Series) -> Option<i64>,
+}
 
 const METRICS: &[Metric] = &[
-    (
-        "backup_last_success_timestamp_seconds",
-        "Start of the last good backup whose archive still exists, in seconds since 1970; 0 if there is none.",
-        |series| Some(series.last_good.as_ref().map_or(0, |run| run.created_seconds)),
-    ),
-    ("backup_last_success_size_bytes", "Size of the archive of the last good backup.", |series| {
-        i64::try_from(series.last_good.as_ref()?.bytes).ok()
-    }),
-    ("backup_good_archives", "Number of archives that passed and still exist.", |series| {
-        i64::try_from(series.good_archives).ok()
-    }),
-    (
-        "backup_failures_since_success",
-        "Number of failed runs after the last good backup that left a report.",
-        |series| i64::try_from(series.failures_since).ok(),
-    ),
+    Metric {
+        name: "backup_last_success_timestamp_seconds",
+        help: "Start of the last good backup whose archive still exists, in seconds since 1970; 0 if there is none.",
+        value: |series| Some(series.last_good.as_ref().map_or(0, |run| run.created_seconds)),
+    },
+    Metric {
+        name: "backup_last_success_size_bytes",
+        help: "Size of the archive of the last good backup.",
+        value: |series| i64::try_from(series.last_good.as_ref()?.bytes).ok(),
+    },
+    Metric {
+        name: "backup_good_archives",
+        help: "Number of archives that passed and still exist.",
+        value: |series| i64::try_from(series.good_archives).ok(),
+    },
+    Metric {
+        name: "backup_failures_since_success",
+        help: "Number of failed runs after the last good backup that left a report.",
+        value: |series| i64::try_from(series.failures_since).ok(),
+    },
 ];
 
 /// Writes the state as metrics.
@@ -35,7 +46,7 @@ const METRICS: &[Metric] = &[
 /// Fails if the output cannot be written.
 pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<()> {
     let mut metrics = Metrics::default();
-    for (name, help, value) in METRICS {
+    for Metric { name, help, value } in METRICS {
         let mut metric = metrics.gauge(name, help);
         for series in &status.series {
             let Some(value) = value(series) else { continue };
@@ -45,6 +56,7 @@ pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<
             if status.has_namesake(series) {
                 labels.push(("machine", series.machine.as_deref().unwrap_or("none")));
             }
+            // Cloned hosts share their machine identifier, so only the host name tells them apart.
             if series.is_clone
                 && let Some(host) = &series.host
             {

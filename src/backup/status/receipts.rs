@@ -1,4 +1,8 @@
 //! Collects the runs of each series from their receipts and failure reports.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
+//! backups of the same thing. A *refused* run is one that failed before it started to write an archive. Its report has
+//! no archive name and no sequence number.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +25,7 @@ pub(super) struct FoundRun {
     pub(super) kind: RunKind,
     /// The sequence number of the run, or [`AFTER_ALL_RUNS`] if it has none.
     pub(super) sequence: u64,
+    /// The facts that say where the backup comes from, such as its host and cluster.
     pub(super) facts: BTreeMap<String, String>,
     pub(super) receipt: Receipt,
 }
@@ -50,16 +55,18 @@ pub(super) fn read(
     for found in found {
         match found.receipt {
             Ok(receipt) => {
-                let kind = match (receipt.has_passed() && !found.is_failure, found.has_archive) {
-                    (false, _) => RunKind::Failed,
-                    (true, true) => RunKind::Good,
-                    (true, false) => RunKind::Lost,
+                let kind = if found.is_failure || !receipt.has_passed() {
+                    RunKind::Failed
+                } else if found.has_archive {
+                    RunKind::Good
+                } else {
+                    RunKind::Lost
                 };
                 receipts.push((kind, found.missing_parity, receipt));
             }
             Err(reason) => {
                 let path = escaped_path(&target.path().join(&found.file)).to_string();
-                problems.push(if found.is_bare_failure {
+                problems.push(if found.is_empty_report {
                     (Overall::Fail, format!("a run failed and could not write its report {path}; the disk may be full"))
                 } else {
                     (Overall::Error, format!("receipt {path} was ignored: {}", escaped_message(&reason)))
@@ -72,7 +79,7 @@ pub(super) fn read(
     let mut series = RunsBySeries::new();
     for ((kind, missing_parity, receipt), mut id) in receipts.into_iter().zip(ids) {
         id.name = escaped_message(&id.name);
-        // The entries of a plan that share a series are reported together, under the name that the user gave them.
+        // Several entries of a backup plan can write to one series. The status shows them as one.
         id.plan_entry = None;
         let key = (escaped_message(&receipt.product), id);
         let run = FoundRun::new(kind, &missing_parity, receipt, now);
@@ -89,8 +96,9 @@ fn add_refused(series: &mut RunsBySeries) {
     let refused: Vec<_> = series.extract_if(.., |(_, id), _| id.name.is_empty()).collect();
     for ((product, id), runs) in refused {
         let is_affected = |(other_product, known): &(String, SeriesId)| {
-            *other_product == product
-                && (known.machine.is_none() || id.machine.is_none() || known.machine == id.machine)
+            let is_machine_unknown = known.machine.is_none() || id.machine.is_none();
+            let may_be_same_machine = is_machine_unknown || known.machine == id.machine;
+            *other_product == product && may_be_same_machine
         };
         let mut affected: Vec<&mut Vec<FoundRun>> =
             series.iter_mut().filter(|(key, _)| is_affected(key)).map(|(_, runs)| runs).collect();
@@ -132,7 +140,7 @@ impl FoundRun {
         if self.receipt.archive.is_empty() {
             self.receipt.created > other.receipt.created
         } else {
-            // A failed run shares its number with the next good run, so with equal numbers the failed run came first.
+            // Only a good run advances the number. A failure with the same number as a good run therefore came first.
             self.sequence > other.sequence
         }
     }

@@ -1,5 +1,8 @@
 //! Detects that the last good backup holds much less data than earlier ones. This is reported for as long as a receipt
 //! or a kept archive still shows the larger size.
+//!
+//! A *receipt* is the JSON file next to an archive that describes its run. It also remembers the content sizes of
+//! earlier backups, so a comparison is still possible after those were deleted.
 
 use std::fmt;
 
@@ -26,6 +29,7 @@ impl Shrinkage {
     pub(super) fn find(runs: &[&FoundRun]) -> Option<Self> {
         let (last, earlier) = runs.split_last()?;
         let content_bytes = last.receipt.content_size()?;
+        // If the size of this backup normally varies a lot, a small backup is no sign of a problem.
         if !last.receipt.has_steady_size() {
             return None;
         }

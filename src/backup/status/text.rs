@@ -36,6 +36,7 @@ pub fn write_status(out: &mut dyn Write, status: &Status) -> io::Result<()> {
     out.flush()
 }
 
+/// Writes one series of backups. `has_namesake` says whether another machine writes a series with the same name.
 fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io::Result<()> {
     let verdict = styled_verdict(series.overall);
     let last_good = series.last_good.as_ref();

@@ -54,14 +54,14 @@ impl Containers {
         // or volumes.
         for line in output.lines().rev() {
             let mut fields = line.split(' ');
-            let (Some(id), Some(name), Some(is_removed)) = (fields.next(), fields.next(), fields.next()) else {
+            let (Some(id), Some(name), Some(auto_remove)) = (fields.next(), fields.next(), fields.next()) else {
                 continue;
             };
             let name = escaped_short(name.trim_start_matches('/').as_bytes());
             let restart_policy = fields.next();
             match restart_policy {
                 Some("always" | "unless-stopped") => {}
-                _ if is_removed == "true" => containers.removed.push(name),
+                _ if auto_remove == "true" => containers.removed.push(name),
                 _ => containers.stopped.push((id.to_owned(), name)),
             }
         }

@@ -1,4 +1,4 @@
-//! Stops the engine for a piece of work, and makes sure that it is started again whatever happens.
+//! Stops the Docker engine for a piece of work, and makes sure that it is started again whatever happens.
 //!
 //! ```text
 //! veritar                       helper
@@ -173,8 +173,9 @@ impl Helper {
     /// Asks the helper to start the engine, and waits for its report. Returns `None` if the helper died or stopped
     /// answering.
     ///
-    /// An error means that veritar was asked to stop, and that the helper continues alone. Waiting could then deadlock:
-    /// if veritar's unit is ordered after docker.service, systemd only starts the engine after veritar has ended.
+    /// An error means that veritar was asked to stop, and that the helper continues alone. veritar must not wait for
+    /// the helper in that case. If veritar's unit has `After=docker.service`, systemd finishes stopping veritar before
+    /// it starts the engine, so each would wait for the other.
     fn restart(mut self, context: &BackupContext) -> Result<Option<RestartReport>, BackupError> {
         let is_requested = self.input.write_all(b"restart\n").is_ok();
         // Under systemd, the helper has a unit of its own, so it can finish the restart after veritar has ended.
@@ -234,6 +235,7 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
         .map_err(|error| BackupError::Usage(format!("only veritar itself runs this command: {error}")))?;
     send(&Reply::Ready);
 
+    // The input becomes readable if veritar sends its request, or if veritar ends and so closes the pipe.
     let is_overdue = !wait_readable(&input, plan.max_downtime);
     let is_requested = !is_overdue && rustix::io::read(&input, &mut [0; 1]).is_ok_and(|read| read > 0);
 
@@ -269,17 +271,22 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
     let warnings = context.take_warnings();
     let is_received =
         send(&Reply::Restarted(RestartReport { is_overdue, commands, warnings, failure: failure.clone() }));
-    if !is_received && let Some(release) = &plan.release_lock {
+    // If veritar has received the report, it releases the swarm's backup lock and reports any failure itself.
+    if is_received {
+        return Ok(());
+    }
+
+    if let Some(release) = &plan.release_lock {
         // If this fails, the next backup finds the lock abandoned.
         let _ = context.stream("release the swarm's backup lock", release, &mut io::sink());
     }
     match failure {
-        Some(RestartFailure { is_engine_down: true, error, .. }) if !is_received => Err(BackupError::Refused(format!(
+        Some(RestartFailure { is_engine_down: true, error, .. }) => Err(BackupError::Refused(format!(
             "veritar has ended, and the engine does not start again; run `{}` now: {error}",
             plan.start.describe()
         ))),
-        Some(RestartFailure { error, .. }) if !is_received => Err(BackupError::Refused(error)),
-        _ => Ok(()),
+        Some(RestartFailure { error, .. }) => Err(BackupError::Refused(error)),
+        None => Ok(()),
     }
 }
 
@@ -328,6 +335,7 @@ impl RestartPlan {
         // The input is read directly, because a buffered reader would keep a copy of the unlock key.
         let mut bytes = Zeroizing::new(vec![0; MAX_PLAN_BYTES]);
         let mut length = 0;
+        // The loop reads until it has both lines: the plan and the unlock key.
         while memchr::memchr_iter(b'\n', bytes.get(..length).unwrap_or_default()).count() < 2 {
             match rustix::io::read(input, bytes.get_mut(length..).unwrap_or_default())? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),

@@ -121,8 +121,8 @@ struct InspectedNode {
     unlock_key: Option<Secret>,
     /// Whether there are other managers, whose backups must not run at the same time.
     has_other_managers: bool,
-    /// Whether the swarm should have a quorum after the restart. This is `false` only if a query has shown that the
-    /// swarm has no leader.
+    /// Whether the swarm should have a quorum (a reachable majority of its managers) after the restart. This is `false`
+    /// only if a query has shown that the swarm has already lost its quorum.
     expects_quorum: bool,
     /// The containers that Docker does not start again with the engine.
     containers: Containers,
@@ -214,8 +214,8 @@ impl Swarm {
         // A transient state, such as `pending`, normally ends within seconds. But a manager that was started without a
         // quorum stays in that state until the other managers return.
         let is_waiting = state.is_transient() && is_manager;
-        let is_usable =
-            matches!(state, NodeState::Active | NodeState::Locked) || (is_waiting && self.options.allow_quorum_loss);
+        let is_in_swarm = matches!(state, NodeState::Active | NodeState::Locked);
+        let is_usable = is_in_swarm || (is_waiting && self.options.allow_quorum_loss);
         if !is_usable {
             let next_step = if is_waiting {
                 "bring the other managers back first, or back up this one with --allow-quorum-loss if they are lost"

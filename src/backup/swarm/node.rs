@@ -1,5 +1,8 @@
 //! Reads the identity of a node from its Swarm directory, and checks whether an engine or another backup is using that
 //! directory.
+//!
+//! The *engine* is the Docker daemon, and a *node* is an engine that belongs to a swarm. In an *autolocked* swarm, the
+//! private key of each manager is encrypted with the *unlock key*.
 
 use std::fs::{File, Metadata, TryLockError};
 use std::io::{self, Read as _};
@@ -98,8 +101,8 @@ impl NodeDirectory {
         self.check_unused()
     }
 
-    /// Checks that no engine uses the directory. A running engine keeps its database of tasks locked. Asking the engine
-    /// itself could start it through `docker.socket`.
+    /// Checks that no engine uses the directory, by testing the lock that a running engine holds on its task database.
+    /// veritar cannot simply ask the engine, because systemd starts the engine when anyone connects to its socket.
     pub(super) fn check_unused(&self) -> Result<(), BackupError> {
         let Ok(database) = File::open(self.path.join("worker/tasks.db")) else { return Ok(()) };
         match database.try_lock_shared() {

@@ -56,7 +56,7 @@ impl Managers {
         context: &BackupContext,
     ) -> Result<Option<Self>, BackupError> {
         match Self::query(docker, context) {
-            // Without a leader, every query of the swarm fails.
+            // Without a quorum, every query of the swarm fails.
             Err(error) if exited_with_error(&error) && allow_quorum_loss => Ok(None),
             Err(error) => Err(with_hint(
                 error,
@@ -102,6 +102,7 @@ impl Managers {
 pub(super) struct SwarmLock {
     docker: Command,
     id: String,
+    /// How long a restarted manager can take to rejoin the swarm.
     start_timeout: Duration,
     context: BackupContext,
     /// Whether another process is responsible for releasing the lock.
@@ -172,9 +173,10 @@ impl SwarmLock {
             };
             // This node runs only one backup at a time, so a lock with its ID was left by a run that was killed.
             let is_own = lock.spec.labels.get(NODE_LABEL).is_some_and(|id| id == node_id);
-            if is_own || !lock.wait_for_release(docker, max_hold, context)? {
+            let is_abandoned = is_own || !lock.wait_for_release(docker, max_hold, context)?;
+            if is_abandoned {
                 let remove = docker.clone().args(["config", "rm", &lock.id]);
-                // Another manager may have removed it first.
+                // The command also fails if another manager has removed the lock first, which is fine.
                 if let Err(error) = context.capture("remove an abandoned backup lock", &remove)
                     && find_lock(docker, context)?.is_some_and(|current| current.id == lock.id)
                 {

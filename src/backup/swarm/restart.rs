@@ -2,6 +2,9 @@
 //!
 //! A single start can fail, because systemd limits the starts per minute and an engine can take longer than expected.
 //! The start is therefore repeated until the node is back, or the total time limit expires.
+//!
+//! The *engine* is the Docker daemon. A swarm has a *quorum* if a majority of its managers is reachable. In an
+//! *autolocked* swarm, a manager needs the *unlock key* after every start.
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -30,7 +33,7 @@ const STEPS_PER_ATTEMPT: u32 = 5;
 /// The first major version of the engine that supports `dockerd --validate`.
 const FIRST_VALIDATING_VERSION: u32 = 23;
 
-/// How long to wait for an engine that may already be running, although no start command has succeeded.
+/// How long to wait for an answer when veritar only checks whether the engine is already running.
 const BRIEF_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The pause between two attempts to start the engine.
@@ -61,8 +64,8 @@ pub(super) struct RestartPlan {
     pub(super) max_downtime: Duration,
     /// The Swarm directory, which every backup of the node locks.
     pub(super) directory: PathBuf,
-    /// Whether the swarm had a quorum before the backup. If that is unknown, it is assumed. Without a quorum, the node
-    /// cannot become active.
+    /// Whether the swarm had a quorum before the backup. This is also `true` if that could not be determined. Without a
+    /// quorum, the node cannot become active, so veritar does not wait for that state.
     pub(super) has_quorum: bool,
     /// The containers to start after the engine.
     pub(super) containers: Containers,
@@ -213,7 +216,8 @@ impl RestartPlan {
     }
 
     /// Waits for the engine, unlocks the node if necessary, and returns its state. If the swarm has no quorum, the
-    /// state can be a transient one.
+    /// state can be a transient one, such as `pending`. `has_answered` is set as soon as the engine answers, so that
+    /// the caller knows this even after an error.
     fn wait_and_unlock(
         &self,
         timeout: Duration,

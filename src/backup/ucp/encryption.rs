@@ -4,6 +4,8 @@
 //! its manuals only mention a command-line argument. veritar never uses the argument, because every user of the machine
 //! could read it. The first byte of UCP's output shows whether UCP used the variable. If the output is not an OpenPGP
 //! message, this module encrypts it with the same passphrase and format.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -51,6 +53,7 @@ impl<'a> EncryptedOutput<'a> {
         Ok(true)
     }
 
+    /// Decides from the `first` byte of UCP's output who encrypts the archive.
     fn start(&self, first: u8) -> io::Result<State> {
         if !begins_unencrypted(first) {
             return Ok(State::ByProduct);

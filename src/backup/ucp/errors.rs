@@ -1,4 +1,6 @@
 //! Explains known errors of UCP's backup command.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use std::path::Path;
 

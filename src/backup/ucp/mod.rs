@@ -49,6 +49,10 @@ const FIRST_WITH_LIVE_BACKUP: (u32, u32, u32) = (3, 2, 0);
 /// The first version whose public image is `mirantis/ucp` instead of `docker/ucp`.
 const FIRST_MIRANTIS_VERSION: (u32, u32, u32) = (3, 3, 0);
 
+/// The maximum length of an instance ID, which identifies one installation of UCP.
+const MAX_ID_BYTES: usize = 128;
+
+/// How often veritar tries to remove the container of an interrupted backup command.
 const REMOVAL_ATTEMPTS: usize = 3;
 const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 
@@ -283,12 +287,10 @@ impl Ucp {
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
         let mut out = EncryptedOutput::new(out, passphrase);
-        match self.run_backup(inspected, Some(passphrase), context, &mut out, report) {
-            Err(error)
-                if errors::is_about_passphrase(&error)
-                    && out.is_empty()
-                    && inspected.version.is_at_least(FIRST_WITH_NO_PASSPHRASE) =>
-            {
+        let first_attempt = self.run_backup(inspected, Some(passphrase), context, &mut out, report);
+        let can_retry_without_passphrase = out.is_empty() && inspected.version.is_at_least(FIRST_WITH_NO_PASSPHRASE);
+        match first_attempt {
+            Err(error) if can_retry_without_passphrase && errors::is_about_passphrase(&error) => {
                 context.notify("UCP does not take the passphrase; running its backup command without one");
                 self.run_backup(inspected, None, context, &mut out, report)?;
             }
@@ -342,12 +344,14 @@ impl Ucp {
 
         for _ in 0..REMOVAL_ATTEMPTS {
             if may_exist() {
-                // `stop` is enough for a running container because of `--rm`, but one that never started needs `rm`.
+                // The container was created with `--rm`, so stopping it also removes it. If it never started, it needs
+                // an explicit `rm`.
                 // Errors are ignored, because both commands fail if the engine is already removing the container.
                 let _ = context.capture(ACTION, &stop);
                 let _ = context.capture(ACTION, &remove);
             }
-            // The engine may still be creating the container when its client is killed.
+            // The engine may still be creating the container although its client was killed. The pause lets such a
+            // container appear before the check.
             std::thread::sleep(REMOVAL_PAUSE);
             if !may_exist() {
                 return;
@@ -465,7 +469,9 @@ impl Product for Ucp {
 /// Checks the format of an instance ID, because it becomes a command-line argument.
 fn validate_id(id: &str) -> Result<(), BackupError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b":_-".contains(&byte);
-    if !id.is_empty() && !id.starts_with('-') && id.len() <= 128 && id.bytes().all(is_allowed) {
+    let has_valid_length = (1..=MAX_ID_BYTES).contains(&id.len());
+    let looks_like_option = id.starts_with('-');
+    if has_valid_length && !looks_like_option && id.bytes().all(is_allowed) {
         return Ok(());
     }
     Err(BackupError::Usage(format!(

@@ -1,4 +1,6 @@
 //! Manages the directory that UCP writes its archive into. veritar reads the file from there, and then removes it.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use std::ffi::OsString;
 use std::fs;
@@ -50,13 +52,8 @@ impl OutputDir {
             )));
         }
 
-        // Creating a file needs both write and search permission, as the owner, the group or any other user.
-        let mode = metadata.mode();
-        let is_writable = (metadata.uid() == NOBODY && mode & 0o300 == 0o300)
-            || (metadata.gid() == NOBODY && mode & 0o030 == 0o030)
-            || mode & 0o003 == 0o003;
         let mut warnings = Vec::new();
-        if !is_writable {
+        if !can_user_nobody_write(&metadata) {
             warnings.push(format!(
                 "nobody:nogroup cannot write to {display}; if UCP does not run as root, run: chown nobody:nogroup {display}"
             ));
@@ -131,7 +128,7 @@ impl OutputFile {
         product_file::copy(&self.path, &file, context, out)
     }
 
-    /// Removes the file and reports errors, unlike dropping it.
+    /// Removes the file. Dropping this value would also remove it, but would ignore any error.
     pub(super) fn remove(mut self) -> Result<(), BackupError> {
         self.is_removed = true;
         match fs::remove_file(&self.path) {
@@ -151,6 +148,15 @@ impl Drop for OutputFile {
             let _ = fs::remove_file(&self.path);
         }
     }
+}
+
+/// Returns whether the user `nobody` can create files in a directory, which needs both write and search permission.
+fn can_user_nobody_write(directory: &fs::Metadata) -> bool {
+    let has_permissions = |bits: u32| directory.mode() & bits == bits;
+    let as_owner = directory.uid() == NOBODY && has_permissions(0o300);
+    let as_group = directory.gid() == NOBODY && has_permissions(0o030);
+    let as_other = has_permissions(0o003);
+    as_owner || as_group || as_other
 }
 
 /// Returns the archive files that other runs created in `directory`.

@@ -6,6 +6,8 @@
 //! GET  /api/ucp/backups      ─► [BackupInfo]
 //! GET  /version              ─► versions of the engine and of UCP
 //! ```
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use serde::Deserialize;
 use veritar_core::{Secret, escaped_short};
@@ -147,6 +149,7 @@ impl Api {
         escaped_short(short.as_bytes())
     }
 
+    /// Sends a GET request and returns the body. `not_found` is the advice to give for status 404.
     fn get(&self, path: &str, not_found: &str) -> Result<Vec<u8>, ApiError> {
         let response = self.send("GET", path, None)?;
         if response.status == 200 {
@@ -237,6 +240,7 @@ impl Api {
             response.status,
             self.error_text(&response.body)
         );
+        // A status such as "504 Gateway Timeout" can come from a proxy while UCP still carries out the request.
         ApiError { kind, message, may_have_succeeded: kind == ErrorKind::Temporary }
     }
 

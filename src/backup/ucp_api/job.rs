@@ -3,6 +3,9 @@
 //! The backup is requested only once. If the response is lost, the list of backups shows whether it was started.
 //! Temporary errors are tolerated for a while. UCP cannot cancel a backup, so every error after the start tells the
 //! user where the backup continues or is stored.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker. It writes the backup to a file on one of
+//! its manager nodes, and veritar reads that file through a mounted directory.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -159,13 +162,14 @@ impl BackupJob<'_> {
     fn failure(&self, id: &str, info: &BackupInfo) -> BackupError {
         let api = &self.session.api;
         let error = info.short_error.to_lowercase();
-        let next_step = if error.contains("permission") || error.contains("denied") {
+        let mentions_any = |words: &[&str]| words.iter().any(|word| error.contains(word));
+        let next_step = if mentions_any(&["permission", "denied"]) {
             "run chown nobody:nogroup on the host path of that node, and check that SELinux lets containers write to it"
-        } else if error.contains("space") || error.contains("quota") {
+        } else if mentions_any(&["space", "quota"]) {
             "free disk space there, then retry"
-        } else if error.contains("no such file") || error.contains("not exist") {
+        } else if mentions_any(&["no such file", "not exist"]) {
             "create the host path on that node, owned by nobody:nogroup, then retry"
-        } else if error.contains("progress") || error.contains("another") || error.contains("already") {
+        } else if mentions_any(&["progress", "another", "already"]) {
             "UCP runs one backup at a time, so wait for the other one with --wait"
         } else {
             "check the log of ucp-controller on that node, then retry"
@@ -207,6 +211,7 @@ impl BackupJob<'_> {
                 "run `veritar verify {remote_path}` on that node, or mount the directory here and set --collect"
             )));
         };
+        // On a network file system, the file can appear here some time after UCP has written it.
         let start = Instant::now();
         let file = loop {
             match product_file::open(&path) {
@@ -259,7 +264,7 @@ impl BackupJob<'_> {
                 ("completed", api.sanitize(&info.completed)),
                 ("ucp-bytes", bytes.to_string()),
             ],
-            warnings: if self.options.keep_copy { vec![own_copy.remains()] } else { Vec::new() },
+            warnings: if self.options.keep_copy { vec![own_copy.remaining_warning()] } else { Vec::new() },
         })
     }
 

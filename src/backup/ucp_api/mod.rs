@@ -7,6 +7,8 @@
 //! clean_up       remove the file, if the archive was published
 //! ```
 //! The API can neither cancel nor download nor delete a backup.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 mod api;
 mod job;
@@ -299,13 +301,14 @@ impl Product for UcpApi {
     fn clean_up(&mut self, context: &BackupContext, is_published: bool) -> ProductReport {
         let Some(own_copy) = self.own_copy.take() else { return ProductReport::default() };
         if self.options.keep_copy {
+            // `write_archive` has already warned that the file remains.
             return ProductReport::default();
         }
 
         if is_published {
             own_copy.remove(context)
         } else {
-            ProductReport { warnings: vec![own_copy.remains()], ..ProductReport::default() }
+            ProductReport { warnings: vec![own_copy.remaining_warning()], ..ProductReport::default() }
         }
     }
 }

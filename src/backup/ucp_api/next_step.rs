@@ -1,4 +1,6 @@
 //! Chooses the advice to give when a request to UCP got no usable response.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use std::io;
 

@@ -1,5 +1,8 @@
 //! Removes or reports the file that UCP wrote. Once veritar has published the archive, that file is a needless second
 //! copy of all the cluster's keys.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker. It writes each backup to a file on one of
+//! its nodes. That file is called its *own copy*.
 
 use std::path::PathBuf;
 
@@ -21,7 +24,7 @@ pub(super) struct OwnCopy {
 
 impl OwnCopy {
     /// Returns the warning for a copy that is not removed.
-    pub(super) fn remains(&self) -> String {
+    pub(super) fn remaining_warning(&self) -> String {
         format!("UCP's own copy remains on {}; remove it there when you no longer need it", self.location)
     }
 

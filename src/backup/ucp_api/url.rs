@@ -1,4 +1,6 @@
 //! Parses the URL of a UCP, which must have the form `https://HOST[:PORT]`.
+//!
+//! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use veritar_core::escaped_short;
 
