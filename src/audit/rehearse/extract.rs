@@ -3,11 +3,13 @@
 //! Only directories, regular files and hard links to those files are written, and only the owner can access them. Each
 //! path component is opened relative to its parent without following links, so nothing outside the directory can be
 //! reached. Any other member is an error, as is exceeding a limit. After an error, the directory is removed.
+//!
+//! [`decode_archive`] writes the whole tar to one file instead, with the same limits on bytes and disk space.
 
 use std::fs::{DirBuilder, File};
-use std::io;
+use std::io::{self, Write};
 use std::ops::ControlFlow;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,9 +17,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, fstatvfs, linkat, mkdirat, openat, statat, unlinkat};
 use rustix::io::Errno;
 use veritar_archive::{MemberAction, Sink};
+use veritar_core::code::Severity;
 use veritar_core::{Entry, EntryKind, Limits, SecretProvider, escaped_short, human_bytes, normalized, split_path};
 use veritar_io::Chunk;
-use veritar_verify::{Archive, Digests, Error, ReadOptions, walk};
+use veritar_verify::{Archive, ArchiveReader, Digests, Error, ReadOptions, walk};
 
 /// The maximum depth of a path. Removing a deeper tree would exceed the usual limit of open files.
 const MAX_DEPTH: usize = 64;
@@ -116,6 +119,115 @@ pub fn extract_archive(
     written
 }
 
+/// Writes the tar inside `archive` to the new file `target`, without its compression and encryption. Returns the
+/// digests of the archive file. Setting `stop` cancels the work.
+///
+/// After an error, the caller has to remove the incomplete file.
+pub(super) fn decode_archive(
+    archive: Archive,
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    target: &Path,
+    stop: &AtomicBool,
+) -> Result<Digests, ExtractError> {
+    let reader = ArchiveReader::open(archive, options, secrets)?;
+    let file = File::create_new(target).map_err(|error| failed(DECODED_TAR, error))?;
+    let mut tar =
+        DecodedTar { file, bytes: 0, limits: &options.limits, free_space: FreeSpace::default(), stop, error: None };
+
+    let copied = reader.copy_to(&mut tar)?;
+    // If a write failed, `tar.error` has the real reason.
+    let copied = copied.try_map(|written| written.map_err(|_| tar.error.take().unwrap_or(ExtractError::Incomplete)))?;
+    let (outcome, _) = copied.settle().into_parts();
+    if outcome.all_findings().any(|finding| finding.severity == Severity::Error) {
+        return Err(ExtractError::Incomplete);
+    }
+    Ok(outcome.digests)
+}
+
+/// Messages use this text in place of a member's name when the whole tar is written.
+const DECODED_TAR: &[u8] = b"the decoded archive";
+
+/// The file that [`decode_archive`] writes. It refuses bytes that would exceed a limit.
+struct DecodedTar<'a> {
+    file: File,
+    /// The number of bytes written so far.
+    bytes: u64,
+    limits: &'a Limits,
+    free_space: FreeSpace,
+    stop: &'a AtomicBool,
+    /// The reason why a write failed. It is kept here, because [`Write`] can only return an [`io::Error`].
+    error: Option<ExtractError>,
+}
+
+impl DecodedTar<'_> {
+    fn append(&mut self, bytes: &[u8]) -> Result<(), ExtractError> {
+        if self.stop.load(Ordering::Relaxed) {
+            return Err(ExtractError::Cancelled);
+        }
+        let length = bytes.len() as u64;
+        self.bytes = self.bytes.saturating_add(length);
+        check_total_bytes(self.bytes, self.limits)?;
+        self.free_space.reserve(&self.file, DECODED_TAR, length)?;
+        self.file.write_all(bytes).map_err(|error| failed(DECODED_TAR, error))
+    }
+}
+
+impl Write for DecodedTar<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if let Err(error) = self.append(bytes) {
+            self.error = Some(error);
+            return Err(io::ErrorKind::Other.into());
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+/// Fails if writing `total` bytes in all would exceed `--limit extracted-bytes`. A limit of 0 allows any size.
+fn check_total_bytes(total: u64, limits: &Limits) -> Result<(), ExtractError> {
+    let limit = limits.extracted_bytes;
+    if limit > 0 && total > limit {
+        let message = format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N");
+        return Err(ExtractError::Limit(message));
+    }
+    Ok(())
+}
+
+/// An estimate of the free disk space, which saves asking the file system before every write.
+#[derive(Default)]
+struct FreeSpace {
+    /// The free space at the last check, minus the bytes that were reserved since.
+    bytes: u64,
+}
+
+impl FreeSpace {
+    /// Reserves `bytes` for `member` on the file system that holds `target`. Fails if less than [`RESERVED_BYTES`]
+    /// would remain.
+    fn reserve(&mut self, target: impl AsFd, member: &[u8], bytes: u64) -> Result<(), ExtractError> {
+        let needed = bytes.saturating_add(RESERVED_BYTES);
+        // The file system is asked again only when the estimate runs low.
+        if self.bytes < needed {
+            let space = fstatvfs(target).map_err(|error| failed(member, error))?;
+            self.bytes = space.f_bavail.saturating_mul(space.f_frsize);
+        }
+        if self.bytes < needed {
+            return Err(ExtractError::Limit(format!(
+                "not enough free space for {} of {}: {} are free, and {} must stay free; choose another --work-dir",
+                human_bytes(bytes),
+                escaped_short(member),
+                human_bytes(self.bytes),
+                human_bytes(RESERVED_BYTES)
+            )));
+        }
+        self.bytes = self.bytes.saturating_sub(bytes);
+        Ok(())
+    }
+}
+
 /// The sink that writes the selected members below `root`.
 struct Extractor<'a, S> {
     root: OwnedFd,
@@ -124,8 +236,7 @@ struct Extractor<'a, S> {
     stop: &'a AtomicBool,
     /// The names and handles of the directories leading to the previous member. The next member usually shares them.
     directories: Vec<(Vec<u8>, OwnedFd)>,
-    /// The free disk space at the last check, minus the size of the members extracted since.
-    free_bytes: u64,
+    free_space: FreeSpace,
     file: Option<OpenFile>,
     members: u64,
     extracted: Extracted,
@@ -152,7 +263,7 @@ impl<'a, S: Select> Extractor<'a, S> {
             limits,
             stop,
             directories: Vec::new(),
-            free_bytes: 0,
+            free_space: FreeSpace::default(),
             file: None,
             members: 0,
             extracted: Extracted::default(),
@@ -175,7 +286,8 @@ impl<'a, S: Select> Extractor<'a, S> {
         let Some(path) = selected.filter(|path| !path.is_empty()) else { return Ok(MemberAction::Skip) };
         check_path(entry, &path)?;
         self.check_limits(entry)?;
-        self.reserve_space(entry)?;
+        // Only the stored bytes need disk space, because the holes of a sparse file are not written.
+        self.free_space.reserve(&self.root, entry.path, entry.stored_size)?;
 
         match entry.kind {
             EntryKind::Directory => {
@@ -207,36 +319,8 @@ impl<'a, S: Select> Extractor<'a, S> {
             return Err(ExtractError::Limit(message));
         }
 
-        let limit = self.limits.extracted_bytes;
-        if limit > 0 && self.extracted.bytes.saturating_add(entry.size.max(entry.stored_size)) > limit {
-            let message = format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N");
-            return Err(ExtractError::Limit(message));
-        }
-        Ok(())
-    }
-
-    /// Subtracts a member from the estimate of the free disk space, and fails if too little space would remain.
-    fn reserve_space(&mut self, entry: &Entry<'_>) -> Result<(), ExtractError> {
-        // Only the stored bytes need disk space, because holes are not written.
-        let bytes = entry.stored_size;
-
-        // The file system is asked again only when the estimate runs low.
-        if self.free_bytes < bytes.saturating_add(RESERVED_BYTES) {
-            let space = fstatvfs(&self.root).map_err(|error| failed(entry.path, error))?;
-            self.free_bytes = space.f_bavail.saturating_mul(space.f_frsize);
-        }
-        let free = self.free_bytes;
-        if free < bytes.saturating_add(RESERVED_BYTES) {
-            return Err(ExtractError::Limit(format!(
-                "not enough free space for {} of {}: {} are free, and {} must stay free; choose another --work-dir",
-                human_bytes(bytes),
-                escaped_short(entry.path),
-                human_bytes(free),
-                human_bytes(RESERVED_BYTES)
-            )));
-        }
-        self.free_bytes = free.saturating_sub(bytes);
-        Ok(())
+        let member_bytes = entry.size.max(entry.stored_size);
+        check_total_bytes(self.extracted.bytes.saturating_add(member_bytes), self.limits)
     }
 
     /// Creates the directory `path` and any missing parents, and returns its handle.

@@ -21,7 +21,7 @@ mod ucp_restore;
 mod unix_http;
 pub(crate) mod work_dir;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
@@ -31,7 +31,7 @@ use veritar_core::{Finding, Location, SecretProvider, escaped_path};
 use veritar_verify::document::{Overall, Restored};
 use veritar_verify::{Archive, Digests, Outcome, ReadOptions, Verdict};
 
-use extract::{ExtractError, Extracted, Select, extract_archive};
+use extract::{ExtractError, Extracted, Select, decode_archive, extract_archive};
 use work_dir::WorkDir;
 
 /// The settings that all rehearsals of a run share.
@@ -261,18 +261,36 @@ impl RehearsalContext<'_> {
         name: &str,
         select: impl Select,
     ) -> Result<Extracted, Failure> {
-        let mut read = self.options.read.clone();
-        read.archive_hashes.sha256 = true;
-        let target = work.path().join(name);
+        let (read, target) = (self.read_options(), work.path().join(name));
         let extracted = extract_archive((archive.open)(), &read, self.secrets, &target, &self.options.stop, select)?;
-
-        if let Some(verified) = archive.outcome.digests.sha256
-            && extracted.archive.sha256 != Some(verified)
-        {
-            return Err(Failure::InputOutput("the archive changed after its verification; run it again".to_owned()));
-        }
+        check_unchanged(archive, extracted.archive)?;
         Ok(extracted)
     }
+
+    /// Writes the archive to the new file `target`, without its compression and encryption. Fails if the archive has
+    /// changed since it was verified.
+    fn copy_tar(&mut self, archive: VerifiedArchive<'_>, target: &Path) -> Result<(), Failure> {
+        let read = self.read_options();
+        let digests = decode_archive((archive.open)(), &read, self.secrets, target, &self.options.stop)?;
+        check_unchanged(archive, digests)
+    }
+
+    /// Returns the options for reading an archive again. They request the SHA-256 that [`check_unchanged`] compares.
+    fn read_options(&self) -> ReadOptions {
+        let mut read = self.options.read.clone();
+        read.archive_hashes.sha256 = true;
+        read
+    }
+}
+
+/// Fails if reading `archive` again gave another SHA-256 than its verification did.
+fn check_unchanged(archive: VerifiedArchive<'_>, read_again: Digests) -> Result<(), Failure> {
+    if let Some(verified) = archive.outcome.digests.sha256
+        && read_again.sha256 != Some(verified)
+    {
+        return Err(Failure::InputOutput("the archive changed after its verification; run it again".to_owned()));
+    }
+    Ok(())
 }
 
 /// Returns the failure for a restore that this machine cannot perform. It says nothing about the backup itself.
@@ -310,5 +328,64 @@ impl RehearsalOptions {
             let parent = escaped_path(&self.work_parent);
             Failure::InputOutput(format!("failed to create a directory in {parent}: {error}; set --work-dir"))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Cursor;
+
+    use veritar_core::KnownSecrets;
+    use veritar_verify::{VerifyOptions, verify};
+
+    use super::*;
+
+    const TAR_BYTES: usize = 10_240;
+
+    /// Returns a tar whose only member is an empty file.
+    fn tar(member: &str) -> Vec<u8> {
+        let mut tar = vec![0; TAR_BYTES];
+        // These are the name, the mode, the size, the checksum while it is computed, the type and the magic.
+        for (offset, field) in
+            [(0, member), (100, "0000644"), (124, "00000000000"), (148, "        "), (156, "0"), (257, "ustar  ")]
+        {
+            tar[offset..offset + field.len()].copy_from_slice(field.as_bytes());
+        }
+        let checksum: u32 = tar.iter().copied().map(u32::from).sum();
+        tar[148..155].copy_from_slice(format!("{checksum:06o}\0").as_bytes());
+        tar
+    }
+
+    /// Verifies the tar `verified`, but then finds the tar `found` when copying it. Returns the content of the copy.
+    fn copy(verified: &[u8], found: &[u8], max_bytes: usize) -> Result<Vec<u8>, Failure> {
+        let open = |tar: &[u8]| Archive::from_reader("backup.tar", Cursor::new(tar.to_vec()));
+        let mut secrets = KnownSecrets::default();
+        let outcome = verify(open(verified), &VerifyOptions::default(), &mut secrets).unwrap();
+        let archive = VerifiedArchive { outcome: &outcome, duration: Duration::ZERO, open: &|| open(found) };
+
+        let directory = tempfile::tempdir().unwrap();
+        let mut read = ReadOptions::default();
+        read.limits = read.limits.adjusted(|limits| limits.extracted_bytes = max_bytes as u64);
+        let work_parent = directory.path().to_owned();
+        let options = RehearsalOptions { work_parent, dockerd: Vec::new(), with_ucp: true, read, stop: Arc::default() };
+
+        let target = directory.path().join("copy.tar");
+        RehearsalContext { options: &options, secrets: &mut secrets }.copy_tar(archive, &target)?;
+        Ok(std::fs::read(target).unwrap())
+    }
+
+    #[test]
+    fn a_tar_is_only_copied_if_it_is_the_verified_one() {
+        assert_eq!(copy(&tar("a"), &tar("a"), 0).unwrap(), tar("a"));
+        let replaced = copy(&tar("a"), &tar("b"), 0);
+        assert!(matches!(replaced, Err(Failure::InputOutput(message)) if message.contains("changed")));
+    }
+
+    #[test]
+    fn the_copy_of_a_tar_obeys_the_limit_on_extracted_bytes() {
+        let tar = tar("a");
+        assert_eq!(copy(&tar, &tar, TAR_BYTES).unwrap(), tar);
+        let too_large = copy(&tar, &tar, TAR_BYTES - 1);
+        assert!(matches!(too_large, Err(Failure::Finding(code, _)) if *code == code::REHEARSE_NOT_POSSIBLE));
     }
 }

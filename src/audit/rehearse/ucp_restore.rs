@@ -5,15 +5,12 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
 use veritar_backup::{Command, run_command};
-use veritar_core::code::{self, Severity};
-use veritar_core::escaped_short;
+use veritar_core::{code, escaped_short};
 use veritar_verify::document::Restored;
-use veritar_verify::{ArchiveReader, Error};
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};
@@ -66,7 +63,7 @@ pub(super) fn rehearse(
     // directory and the cgroup of that name.
     let work = options.work_dir()?;
     let image = rehearsal.check_step("copy the images", || save_images(version, work.path(), options))?;
-    rehearsal.step("decrypt", || copy_tar(archive, &work.path().join("backup.tar"), context))?;
+    rehearsal.step("decrypt", || context.copy_tar(archive, &work.path().join("backup.tar")))?;
 
     std::fs::write(work.path().join("daemon.json"), "{}").map_err(input_output)?;
     let tools = ["dockerd", "docker", "containerd", "containerd-shim", "containerd-shim-runc-v2", "runc", "sleep"];
@@ -122,17 +119,4 @@ fn save_images(version: &str, work: &Path, options: &RehearsalOptions) -> Result
         ["save", "--output", target.to_str().unwrap_or_default(), "--"].into_iter().chain(images).collect();
     docker(&save).map_err(not_possible)?;
     Ok(image.clone())
-}
-
-/// Writes the archive without its compression and encryption.
-fn copy_tar(archive: VerifiedArchive<'_>, target: &Path, context: &mut RehearsalContext<'_>) -> Result<(), Failure> {
-    let failed = |error: Error| Failure::InputOutput(error.to_string());
-    let reader = ArchiveReader::open((archive.open)(), &context.options.read, context.secrets).map_err(failed)?;
-    let mut file = File::create_new(target).map_err(input_output)?;
-    let copied = reader.copy_to(&mut file).map_err(failed)?.try_map(|written| written.map_err(input_output))?;
-    let (outcome, _) = copied.settle().into_parts();
-    if outcome.all_findings().any(|finding| finding.severity == Severity::Error) {
-        return Err(Failure::InputOutput("the archive could not be read a second time".to_owned()));
-    }
-    Ok(())
 }
