@@ -13,6 +13,7 @@ use veritar_verify::SeverityOverrides;
 use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 
 use crate::checks::check_cluster;
+use crate::clusters::Cluster;
 use crate::record::AuditedArchive as _;
 use crate::restore::PlannedRestoreStep;
 
@@ -180,8 +181,10 @@ pub struct Audit {
     pub unidentified: Vec<usize>,
     /// Files and directories that could not be read, each with the reason.
     pub unread: Vec<String>,
-    /// The identifiers of the clusters that were left out.
+    /// The identifiers of all clusters that were left out, either with `--ignore` or because they have ended.
     pub ignored: Vec<String>,
+    /// The identifiers in `ignored` that were left out only because the user has ended all series of the cluster.
+    pub ended: Vec<String>,
 }
 
 impl Audit {
@@ -363,9 +366,11 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     if !options.clusters.is_empty() {
         clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));
     }
-    let ignored_clusters =
-        clusters.extract_if(.., |cluster| cluster.is_named_in(&options.ignored, records) || cluster.has_ended(records));
-    let ignored = ignored_clusters.filter_map(|cluster| cluster.id).collect();
+    let is_ignored = |cluster: &Cluster| cluster.is_named_in(&options.ignored, records);
+    let left_out: Vec<Cluster> =
+        clusters.extract_if(.., |cluster| is_ignored(cluster) || cluster.has_ended(records)).collect();
+    let ignored = left_out.iter().filter_map(|cluster| cluster.id.clone()).collect();
+    let ended = left_out.into_iter().filter(|cluster| !is_ignored(cluster)).filter_map(|cluster| cluster.id).collect();
 
     let sets: Vec<BackupSet> = clusters.iter().map(|cluster| check_cluster(records, cluster, options)).collect();
     let mut verdict = sets.iter().map(|set| set.verdict).max().unwrap_or(Readiness::Undecided);
@@ -388,5 +393,5 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
         Some(Unverified::Failed) => verdict = verdict.max(Readiness::Undecided),
         None => {}
     }
-    Audit { verdict, sets, unassigned, unidentified, unread: Vec::new(), ignored }
+    Audit { verdict, sets, unassigned, unidentified, unread: Vec::new(), ignored, ended }
 }

@@ -28,7 +28,8 @@ pub struct AuditDocument<'a> {
     /// `ready`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unidentified: Vec<&'a str>,
-    /// Clusters that were left out with `--ignore`.
+    /// Clusters that were left out with `--ignore`, or because all their series were ended with
+    /// `veritar series --end`.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     ignored: &'a [String],
     /// Number of archives that exist. Those that are neither `failed` nor `missing` were verified.

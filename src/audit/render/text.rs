@@ -62,7 +62,10 @@ pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRe
     write_unverified(out, records)?;
     write_unidentified(out, audit, records)?;
     for cluster in &audit.ignored {
-        writeln!(out, "  ignored cluster {}: left out with --ignore", escaped(cluster.as_bytes()))?;
+        let has_ended = audit.ended.contains(cluster);
+        let reason =
+            if has_ended { "its series were ended with `veritar series --end`" } else { "left out with --ignore" };
+        writeln!(out, "  ignored cluster {}: {reason}", escaped(cluster.as_bytes()))?;
     }
     for record in audit.unassigned.iter().filter_map(|index| records.get(*index)) {
         writeln!(out, "  ignored {}: belongs to no part of a cluster", escaped(record.source.as_bytes()))?;
@@ -296,4 +299,38 @@ fn write_part(out: &mut dyn TextWriter, part: &Part, records: &[ArchiveRecord]) 
         }
     }
     writeln!(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_verify::document::{ReceiptSummary, Rule};
+
+    use super::*;
+    use crate::assessment::{AuditOptions, audit};
+
+    fn swarm(cluster: &str, ended: bool) -> ArchiveRecord {
+        let captures = [("cluster".into(), cluster.into())].into();
+        ArchiveRecord {
+            source: format!("{cluster}/swarm.tar"),
+            rules: vec![Rule { product: "swarm".into(), captures, ..Rule::default() }],
+            receipt: Some(ReceiptSummary { ended, ..ReceiptSummary::default() }),
+            ..ArchiveRecord::default()
+        }
+    }
+
+    #[test]
+    fn the_report_says_why_a_cluster_was_left_out() {
+        let records = [swarm("both", true), swarm("ended", true), swarm("named", false)];
+        let mut options = AuditOptions::at(jiff::Timestamp::UNIX_EPOCH);
+        options.ignored = vec!["both".into(), "named".into()];
+        let audit = audit(&records, &options);
+        assert_eq!(audit.ignored, ["both", "ended", "named"]);
+
+        let mut report = Vec::new();
+        write_audit(&mut report, &audit, &records).unwrap();
+        let report = String::from_utf8(report).unwrap();
+        let lines: Vec<&str> = report.lines().filter_map(|line| line.strip_prefix("  ignored cluster ")).collect();
+        let ended = "ended: its series were ended with `veritar series --end`";
+        assert_eq!(lines, ["both: left out with --ignore", ended, "named: left out with --ignore"]);
+    }
 }
