@@ -1,8 +1,10 @@
 //! Defines the options and the result of an audit, and the function [`audit`] that runs one.
 //!
-//! A cluster is backed up in up to four *parts*: Swarm, UCP, the DTR metadata and the images. A *backup set* has one
-//! archive for each part. The input is a list of *records*, which are the JSON reports on verified archives. Results
-//! refer to an archive by its index in that list.
+//! A cluster is backed up in up to four *parts*: Swarm, UCP, the DTR metadata and the images (see [`PartKind`]). A
+//! *backup set* has one archive for each part. A *rehearsal* is a trial restore by `veritar rehearse`.
+//!
+//! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
+//! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
 use std::collections::BTreeSet;
 
@@ -105,9 +107,10 @@ pub struct AuditOptions {
     pub fail_on_warning: bool,
     /// The user's overrides of severities. They apply only to the audit's own finding codes.
     pub severities: SeverityOverrides,
-    /// Identifier prefixes of the clusters to audit. An empty list selects all clusters.
+    /// The clusters to audit, each named by the start of its identifier, or by a node, host or series. An empty list
+    /// selects all clusters.
     pub clusters: Vec<String>,
-    /// Identifier prefixes of the clusters to leave out.
+    /// The clusters to leave out, named in the same way as in `clusters`.
     pub ignored: Vec<String>,
 }
 
@@ -156,6 +159,7 @@ impl Readiness {
         }
     }
 
+    /// Returns the verdict that the worst of `findings` leads to.
     pub(crate) fn of(findings: &[Finding], fail_on_warning: bool) -> Self {
         let of_finding = |finding: &Finding| match (finding.severity, finding.code.on_error) {
             (Severity::Error, OnError::Fail) => Self::NotReady,
@@ -174,7 +178,7 @@ pub struct Audit {
     pub verdict: Readiness,
     /// The newest backup set of each cluster.
     pub sets: Vec<BackupSet>,
-    /// The record indexes of the archives that belong to no part, and that the audit therefore ignores.
+    /// The record indexes of the archives that back up no part of a cluster. The audit ignores them.
     pub unassigned: Vec<usize>,
     /// The record indexes of the archives whose part is unknown because they are damaged or encrypted. Each may be the
     /// backup of a missing part, so they keep the verdict from being ready.
@@ -231,8 +235,8 @@ impl BackupSet {
         (taken().min(), taken().max())
     }
 
-    /// Returns the steps that restore the set or, if it is not ready, the earlier set. The list is empty if neither can
-    /// be restored.
+    /// Returns the steps that restore this set if it is ready, and otherwise those for the `earlier` set. The list is
+    /// empty if that set is needed but does not exist.
     pub fn steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
         let parts = if self.verdict == Readiness::Ready { Some(&self.parts) } else { self.earlier.as_ref() };
         parts.map(|parts| crate::restore::steps(parts, records)).unwrap_or_default()
@@ -255,6 +259,7 @@ impl BackupSet {
         self.parts.iter().filter_map(|part| self.loss(part, records)).collect()
     }
 
+    /// Describes the data of one part that a restore would lose.
     fn loss(&self, part: &Part, records: &[ArchiveRecord]) -> Option<String> {
         let title = part.kind.title();
         let restored = self.to_restore.iter().find(|restored| restored.kind == part.kind).and_then(|part| part.archive);
@@ -376,8 +381,8 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     let mut verdict = sets.iter().map(|set| set.verdict).max().unwrap_or(Readiness::Undecided);
 
     let mut unidentified = Vec::new();
-    // If the parts are inferred, an unrecognisable archive may be the only backup of a part. Ignoring it would hide
-    // that the part exists.
+    // Without `--parts`, the required parts are inferred from the backups. A damaged archive may be the only backup of,
+    // say, UCP. If it were ignored, UCP would not be required, and the cluster would seem ready.
     let may_lack_part = sets.iter().any(|set| !set.has_all_parts());
     if options.parts.is_empty() && may_lack_part {
         let is_unidentified = |index: &mut usize| records.get(*index).is_some_and(ArchiveRecord::is_unidentified);
@@ -387,9 +392,11 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
         verdict = verdict.max(Readiness::Undecided);
     }
 
+    // `Missing` sorts after `Failed`, so it decides if both occur.
     match records.iter().filter_map(|record| record.unverified).max() {
         // A result that is still missing could change the verdict in either direction.
         Some(Unverified::Missing) => verdict = Readiness::Undecided,
+        // The verification kept crashing, so no result will come. A cluster that is not ready stays so.
         Some(Unverified::Failed) => verdict = verdict.max(Readiness::Undecided),
         None => {}
     }

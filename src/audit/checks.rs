@@ -1,4 +1,9 @@
 //! Selects the backup set of one cluster, and checks whether the cluster can be restored from it.
+//!
+//! A *backup set* has one archive for each *part* of the cluster: Swarm, its management layer UCP, the metadata of the
+//! registry DTR, and its images. A *rehearsal* is a trial restore by `veritar rehearse`.
+//!
+//! A *record* is the JSON report on a verified archive. Archives are referred to by the index of their record.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +58,8 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
     checks.check_replica();
     checks.findings.extend(images::check(&parts, records, options));
 
-    // The findings that were copied from an archive keep the severity that its verification gave them.
+    // The user's overrides apply only to the audit's own findings. Those that were copied from an archive keep the
+    // severity that its verification gave them.
     let override_severity =
         |finding: Finding| if finding.code.area() == "audit" { options.severities.apply(finding) } else { finding };
     let findings: Vec<Finding> = checks.findings.into_iter().map(override_severity).collect();
@@ -149,7 +155,7 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     // Deleted archives count: a part does not become optional because its backups are gone.
     let archives = || cluster.archives.iter().filter_map(|index| records.get(*index));
     let known: BTreeSet<PartKind> = archives().filter_map(ArchiveRecord::part).collect();
-    // Neither MKE 4 nor MSR 4 needs another part.
+    // MKE 4 and MSR 4, the successors of UCP and DTR, are each restored from a single backup.
     if archives().any(restore::is_successor) {
         return known.into_iter().collect();
     }
@@ -203,6 +209,7 @@ impl<'a> SetChecks<'a> {
         self.record(part).map_or_else(String::new, name)
     }
 
+    /// Reports a part that is missing, is much older than the other parts, or failed without stating an error.
     fn check_status(&mut self, part: &Part) {
         let title = part.kind.title();
         let Some(record) = self.record(part) else {
@@ -284,6 +291,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    /// Checks that all archives of the set that state a cluster come from the same one.
     fn check_same_cluster(&mut self) {
         let states_cluster = |record: &&ArchiveRecord| record.cluster().is_some();
         let known: Vec<_> = self.parts.iter().filter_map(|part| self.record(part)).filter(states_cluster).collect();
@@ -296,6 +304,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    /// Checks that the archive of a part has a plausible time, and is not older than `--max-age`.
     fn check_age(&mut self, part: &Part) {
         let Some(record) = self.record(part) else { return };
         let Some(taken) = record.taken() else {
@@ -305,9 +314,9 @@ impl<'a> SetChecks<'a> {
 
         if taken > self.options.restore_time.saturating_add(CLOCK_TOLERANCE).unwrap_or(Timestamp::MAX) {
             let message = format!("{}: {} is dated in the future", part.kind.title(), name(record));
-            // A date in the future must not let an old backup satisfy `--max-age`.
-            let is_limited = self.options.max_age.is_some();
-            self.add(if is_limited { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN }, message);
+            // The real age is unknown, so the backup counts as too old if `--max-age` sets a limit.
+            let code = if self.options.max_age.is_some() { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN };
+            self.add(code, message);
             if let Some(finding) = self.findings.last_mut() {
                 finding.why =
                     Some("its age is unknown: a clock was wrong when it was made, or is wrong here".to_owned());
@@ -315,6 +324,7 @@ impl<'a> SetChecks<'a> {
             }
         }
 
+        // A date without a time covers a whole day. The age is counted from its end, to avoid a false alarm.
         let latest = record.stated_time().map_or(taken, |time| time.latest);
         let age = self.options.restore_time.duration_since(latest);
         if self.options.max_age.is_some_and(|max_age| age > max_age) {
@@ -364,7 +374,8 @@ impl<'a> SetChecks<'a> {
         let rehearsal = record.and_then(|record| record.rehearsed.as_ref());
         let (Some(record), Some(rehearsal)) = (record, rehearsal) else {
             // The DTR metadata has no rehearsal of its own, because it is rehearsed together with the images.
-            if self.options.max_rehearsal_age.is_some() && part.archive.is_some() && part.kind != PartKind::Dtr {
+            let can_be_rehearsed = part.archive.is_some() && part.kind != PartKind::Dtr;
+            if can_be_rehearsed && self.options.max_rehearsal_age.is_some() {
                 self.add(&code::AUDIT_NOT_REHEARSED, format!("{title}: no backup was restored in a rehearsal"));
             }
             return;
@@ -406,7 +417,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// Checks that the DTR metadata and the images come from the same replica.
+    /// Checks that the DTR metadata and the images come from the same replica, which is one of the servers of DTR.
     fn check_replica(&mut self) {
         let replica = |kind| {
             let part = self.parts.iter().find(|part| part.kind == kind)?;

@@ -1,6 +1,10 @@
 //! Groups archives by the cluster that they come from.
 //!
-//! Some archives state their cluster. The others are assigned by their directory and by the words in their file name.
+//! A cluster is backed up in up to four *parts*: Swarm, UCP, the metadata of the registry DTR, and its images. Swarm
+//! and UCP archives state the identifier of their cluster. The other archives are assigned by their directory and by
+//! the identifying words in their file name, such as `node1` in `dtr-node1-2026-12-21.tar`.
+//!
+//! A *record* is the JSON report on a verified archive. Archives are referred to by the index of their record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -35,14 +39,16 @@ impl Cluster {
         is_cluster_named_in(names, self.id.as_deref(), &self.archives, records)
     }
 
-    /// Returns whether the cluster still has archives, and all of them belong to series that the user has ended.
+    /// Returns whether the cluster still has archives, and all of them belong to series that the user has ended
+    /// with `veritar series --end`.
     pub(crate) fn has_ended(&self, records: &[ArchiveRecord]) -> bool {
         let mut existing = self.records(records).filter(|record| !record.is_deleted).peekable();
         existing.peek().is_some() && existing.all(|record| record.receipt.as_ref().is_some_and(|receipt| receipt.ended))
     }
 }
 
-/// Returns whether one of `names` is a prefix of the cluster's `id`, or names the origin of one of its `archives`.
+/// Returns whether one of `names` is a prefix of the cluster's `id`, or names the node, host or series of one of its
+/// `archives`.
 fn is_cluster_named_in(names: &[String], id: Option<&str>, archives: &[usize], records: &[ArchiveRecord]) -> bool {
     names.iter().any(|name| {
         id.is_some_and(|id| id.starts_with(name))
@@ -65,6 +71,7 @@ fn is_cluster_named_in(names: &[String], id: Option<&str>, archives: &[usize], r
 pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Vec<Cluster>, Vec<usize>) {
     let (with_part, mut unassigned): (Vec<usize>, Vec<usize>) =
         (0..records.len()).partition(|index| records.get(*index).is_some_and(|record| record.part().is_some()));
+    // Deleted and unverified archives are not reported as unassigned. The audit lists unverified ones separately.
     unassigned
         .retain(|index| records.get(*index).is_some_and(|record| !record.is_deleted && record.unverified.is_none()));
 
@@ -78,10 +85,10 @@ pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Ve
     }
     join_complements(&mut by_id, records, options);
 
-    let unknown = assign_by_path(without_id, &mut by_id, records);
+    let new_clusters = assign_by_path(without_id, &mut by_id, records);
 
     let known = by_id.into_iter().map(|(id, archives)| (Some(id.to_owned()), archives));
-    let clusters = known.chain(unknown.into_iter().map(|archives| (None, archives)));
+    let clusters = known.chain(new_clusters.into_iter().map(|archives| (None, archives)));
     let mut clusters: Vec<Cluster> =
         clusters.map(|(id, archives)| Cluster { id, archives, is_registry: false }).collect();
     let registries: Vec<Cluster> =
@@ -101,7 +108,8 @@ fn assign_by_path<'a>(
     let known_clusters: Vec<KnownNames<'_>> =
         by_id.iter().map(|(id, archives)| KnownNames::new(id, archives, records)).collect();
 
-    // A new cluster is keyed by the identifying words of its directory and, if necessary, by those of its file names.
+    // A new cluster is keyed by the identifying words of its directory. For `NewByFileName`, the key also has the words
+    // of the file name.
     let mut new_clusters = BTreeMap::<(String, BTreeSet<&str>), Vec<usize>>::new();
     for (index, record) in without_id {
         let is_known_directory = known_clusters.iter().any(|cluster| cluster.directories.contains(record.directory()));
@@ -160,7 +168,6 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
         }
     }
 
-    let is_wanted = |part: &PartKind| options.parts.is_empty() || options.parts.contains(part);
     // An ignored cluster is never merged, because `--ignore` would then also drop the archives of the other one.
     let ignored_ids: BTreeSet<&str> = clusters
         .iter()
@@ -169,12 +176,10 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
         .collect();
     for ids in ids_by_directory.values().filter(|ids| ids.len() == 2 && ids.is_disjoint(&ignored_ids)) {
         let mut pair: Vec<_> = ids.iter().filter_map(|id| Some((footprints.get(id)?, *id))).collect();
+        // Sorting puts the cluster with the earliest part first.
         pair.sort();
         if let [(first, first_id), (second, second_id)] = &pair[..]
-            && first.parts.is_disjoint(&second.parts)
-            && first.parts.iter().chain(&second.parts).all(is_wanted)
-            && first.directories.len() == 1
-            && second.directories.len() == 1
+            && first.complements(second, options)
             && let Some(archives) = clusters.remove(second_id)
         {
             clusters.entry(first_id).or_default().extend(archives);
@@ -187,6 +192,16 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
 struct Footprint<'a> {
     parts: BTreeSet<PartKind>,
     directories: BTreeSet<&'a str>,
+}
+
+impl Footprint<'_> {
+    /// Returns whether two clusters in the same directory look like the halves of one backup set.
+    fn complements(&self, other: &Self, options: &AuditOptions) -> bool {
+        let is_audited = |part: &PartKind| options.parts.is_empty() || options.parts.contains(part);
+        let are_all_parts_audited = self.parts.iter().chain(&other.parts).all(is_audited);
+        let has_no_other_directory = self.directories.len() == 1 && other.directories.len() == 1;
+        self.parts.is_disjoint(&other.parts) && are_all_parts_audited && has_no_other_directory
+    }
 }
 
 /// The directories, parts and file name words of one cluster. An archive without an identifier is compared with these
@@ -212,11 +227,11 @@ impl<'a> KnownNames<'a> {
     /// Returns whether a Swarm or UCP archive without an identifier seems to come from a different cluster.
     ///
     /// That is the case if this cluster already has the same part, and the archive either has an unfamiliar word in its
-    /// name, such as another host, or lies in a separate directory such as `paris` (see [`is_named`]).
+    /// name, such as another host, or lies in a separate directory such as `paris` (see [`names_site`]).
     fn is_other_site(&self, record: &ArchiveRecord) -> bool {
         let directory = record.directory();
         let is_inside = |inner: &str, outer: &str| Path::new(inner).starts_with(outer);
-        let is_separate_directory = is_named(directory)
+        let is_separate_directory = names_site(directory)
             && self.directories.iter().all(|known| !is_inside(directory, known) && !is_inside(known, directory));
         let has_same_part = record
             .part()
@@ -228,8 +243,8 @@ impl<'a> KnownNames<'a> {
 
 /// Returns the directories that probably belong to a separate cluster whose backups are damaged or encrypted.
 ///
-/// Such a directory is named after a site or host. Its archives without an identifier cover several parts, and one of
-/// them is Swarm or UCP, which would normally state the identifier.
+/// Such a directory is named after a site or host, and has archives of several parts that state no cluster. One of
+/// these parts is Swarm or UCP, whose archive would state its cluster if it were readable.
 fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeSet<&'a str> {
     let mut parts = BTreeMap::<&str, BTreeSet<PartKind>>::new();
     for (_, record) in without_id {
@@ -240,17 +255,18 @@ fn separate_directories<'a>(without_id: &[(usize, &'a ArchiveRecord)]) -> BTreeS
     };
     parts
         .into_iter()
-        .filter(|(directory, parts)| is_separate(parts) && is_named(directory))
+        .filter(|(directory, parts)| is_separate(parts) && names_site(directory))
         .map(|(directory, _)| directory)
         .collect()
 }
 
 /// Returns whether the name of a directory identifies a site or host, unlike `backups` or `2026-12-21`.
-fn is_named(directory: &str) -> bool {
+fn names_site(directory: &str) -> bool {
     directory_words(base_name_str(directory)).next().is_some()
 }
 
-/// Reduces the path of a directory to its identifying words, so that it stays the same from day to day.
+/// Reduces the path of a directory to its identifying words, so that it stays the same from day to day. For
+/// example, `backups/paris/2026-12-21` becomes `paris`.
 fn site(directory: &str) -> String {
     directory.split('/').flat_map(directory_words).collect::<Vec<_>>().join("/")
 }

@@ -1,4 +1,6 @@
 //! Applies `--max-age` to the backups in a directory. Only the newest archive of each series has to be recent enough.
+//!
+//! A *series* is the recurring backups of one thing, such as the nightly backups of a Swarm.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -55,6 +57,8 @@ impl Freshness {
             return;
         }
         let now = options.read.effective_restore_time().unwrap_or_else(|| Timestamp::now().as_second());
+
+        // The sources of the time are tried from the most reliable to the least.
         let named = || named_time(path.file_name()?, outcome.modified);
         let time = outcome.backup_time().or_else(named).or(outcome.newest_member).or(outcome.modified);
         let age = time.map(|time| now.saturating_sub(time));

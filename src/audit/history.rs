@@ -1,4 +1,7 @@
 //! Compares a backup with earlier backups of the same part, to notice when it has suddenly shrunk.
+//!
+//! A *part* is a component of a cluster that is backed up separately, such as Swarm.
+//! A *record* is the JSON report on a verified archive.
 
 use std::collections::BTreeMap;
 
@@ -52,6 +55,7 @@ impl Measure {
 }
 
 impl<'a> History<'a> {
+    /// Creates the history of `archives`, which are indexes into `records`. `times` has the time for each index.
     pub(crate) fn new(
         records: &'a [ArchiveRecord],
         archives: &[usize],
@@ -71,8 +75,8 @@ impl<'a> History<'a> {
     /// Returns a message if the archive of `part` is much smaller than earlier ones from the same node.
     pub(crate) fn shrinkage(&self, part: &Part) -> Option<String> {
         let record = self.records.get(part.archive?)?;
-        // `passed` is sorted by time and refers into `records`, so the address identifies the archive. An archive that
-        // did not pass is not in the list, and is compared with the newest ones that did.
+        // The older archives are those before `record` in `passed`. Both refer into `records`, so `record` is found by
+        // its address. If it did not pass, it is not in the list, and all passing archives count as older.
         let older = match self.passed.iter().position(|passed| std::ptr::eq(*passed, record)) {
             Some(position) => self.passed.get(..position).unwrap_or_default(),
             None => &self.passed,

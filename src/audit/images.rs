@@ -1,7 +1,11 @@
 //! Compares the images of a registry with its metadata, blob by blob.
 //!
-//! A blob is a layer or another file of an image. The metadata lists the blobs, and the image backup stores them. The
-//! *place* of a blob is a number that identifies its path in the storage.
+//! The registry DTR is backed up in two archives: its metadata, which is a database, and its images. A *blob* is a
+//! layer or another file of an image. The metadata lists the blobs, and the image backup stores them. The *place* of a
+//! blob is a number that identifies its path in the storage.
+//!
+//! A layer that several images share is listed only for the image that was pushed first (see [`TaggedImage::blobs`]).
+//! Each blob is therefore compared and counted once.
 //!
 //! The registry keeps running between the two backups: images are pushed, and garbage collection deletes others. A blob
 //! that is missing for such a reason is reported with a separate code.
@@ -17,7 +21,7 @@ use crate::record::AuditedArchive as _;
 /// The maximum number of images that a message names.
 const MAX_NAMED: usize = 3;
 
-/// Compares the images of a set with its metadata, if both passed.
+/// Compares the image backup among `parts` with the metadata backup, if both passed their verification.
 pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Finding> {
     let passed = |kind| {
         let part = parts.iter().find(|part| part.kind == kind && part.status == PartStatus::Present)?;
@@ -64,7 +68,8 @@ fn missing_by_cause<'a>(
     unused: &Comparison<'_>,
     order: &BackupOrder,
 ) -> Vec<(&'static Code, Vec<ListedBlob<'a>>)> {
-    // If most blobs are missing, the image backup belongs to a different registry. The timing then explains nothing.
+    // If most blobs are missing, the image backup belongs to a different registry. Pushes and deletions between the two
+    // backups cannot explain such a loss.
     if needed.is_mostly_missing() {
         return vec![(&code::AUDIT_IMAGES_INCOMPLETE, needed.missing.clone())];
     }
@@ -108,7 +113,7 @@ fn report_unlisted(storage: &Storage, listed: &RegistryBlobs, images_name: &str)
     Some(finding)
 }
 
-/// A blob in the metadata, and the image that needs it.
+/// A blob in the metadata, and the tagged image that needs it. Unused and optional blobs have no such image.
 type ListedBlob<'a> = (&'a Blob, Option<&'a TaggedImage>);
 
 /// Groups consecutive blobs with the same digest, and pairs each group with `image`.
@@ -188,6 +193,7 @@ impl Storage {
 
 /// Says whether the metadata or the images were backed up first.
 struct BackupOrder {
+    /// Whether the metadata was backed up after the images, so that it can list images that their backup lacks.
     is_metadata_newer: bool,
     /// Images pushed after this time may be missing from the image backup.
     complete_until: Option<Timestamp>,
@@ -196,17 +202,19 @@ struct BackupOrder {
 impl BackupOrder {
     fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs, options: &AuditOptions) -> Self {
         let last_push = listed.images.iter().filter_map(pushed).max();
-        let is_taken_later = match (metadata.stated_time(), images.stated_time()) {
+        let is_metadata_taken_later = match (metadata.stated_time(), images.stated_time()) {
             (Some(metadata), Some(images)) if metadata.latest < images.earliest => false,
             (Some(metadata), Some(images)) if metadata.earliest > images.latest => true,
             // Without a date, or on the same day, the times of the files decide.
             _ => metadata.modified > images.modified,
         };
+        // The dates may be wrong. A push after the newest file in the image backup proves that the metadata is newer.
         let has_later_push = last_push.zip(images.newest_member).is_some_and(|(push, newest)| push > newest);
-        let is_metadata_newer = is_taken_later || has_later_push;
+        let is_metadata_newer = is_metadata_taken_later || has_later_push;
 
-        // Archiving the images may take hours. An image pushed during that time may be missing even if it is older than
-        // the newest member. The real duration is unknown, so the time allowed for a whole set serves as its limit.
+        // Archiving the images may take hours. If it runs from 01:00 to 04:00, it can miss an image pushed at 02:00,
+        // but include a file written at 03:00. So the backup is only known to be complete up to some margin before its
+        // newest member. The real duration is unknown, and the margin is the time allowed for a whole backup set.
         //
         // This margin applies only if the metadata is newer. Older metadata lists only images that were pushed before
         // the archiving began, and none of those may be missing.
@@ -215,7 +223,8 @@ impl BackupOrder {
         Self { is_metadata_newer, complete_until }
     }
 
-    /// Whether an image was pushed after the backup of the images began.
+    /// Returns whether an image may have been pushed after the backup of the images began. If the times are unknown,
+    /// the order of the two backups decides.
     fn was_pushed_after_backup(&self, image: Option<&TaggedImage>) -> bool {
         match (image.and_then(pushed), self.complete_until) {
             (Some(pushed), Some(complete_until)) => pushed > complete_until,
@@ -231,6 +240,7 @@ fn pushed(image: &TaggedImage) -> Option<Timestamp> {
 /// Describes blobs for a message: their number, and the first few affected images, each with its first blob.
 fn describe(blobs: &[ListedBlob<'_>]) -> String {
     let mut named: Vec<&ListedBlob<'_>> = blobs.iter().collect();
+    // The blobs of an image are adjacent, so this keeps the first blob of each image, and all blobs without an image.
     named.dedup_by(|(_, left), (_, right)| {
         left.is_some() && left.map(|image| &image.name) == right.map(|image| &image.name)
     });

@@ -2,11 +2,15 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! [`audit()`] reads the JSON records of verified archives, never the archives themselves. They can therefore be
-//! verified in advance or on other machines. It sorts the records by cluster, selects the newest archive of each
-//! [`PartKind`], and returns an [`Audit`] with one [`BackupSet`] and one [`Readiness`] for each cluster.
+//! A Docker Enterprise cluster is backed up in up to four *parts* (see [`PartKind`]): Swarm, its management layer UCP,
+//! the metadata of its registry DTR, and the images in that registry. A *record* is the JSON report on a verified
+//! archive.
 //!
-//! | part | main items | job |
+//! [`audit()`] reads only records, so the archives can be verified in advance or on other machines. It sorts the
+//! records by cluster, selects the newest archive of each part, and returns an [`Audit`] with one [`BackupSet`] and one
+//! [`Readiness`] for each cluster.
+//!
+//! | module | main items | job |
 //! |---|---|---|
 //! | `results` | [`Results`], [`Partition`] | Stores results, so that runs can resume and share an audit. |
 //! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set. |
@@ -35,9 +39,9 @@
 //!
 //! # Design
 //!
-//! - Runs that share an audit do not talk to each other. Each run writes an entry before it verifies an archive, and
-//!   adds the result afterwards. The other runs can therefore see which archives are being read, and can detect an
-//!   archive that crashes every run.
+//! - Several runs can share an audit without talking to each other. A run writes a file to a shared directory before it
+//!   verifies an archive, and adds the result to that file afterwards. A file without a result tells the other runs
+//!   that the archive is being read, or that reading it crashed the run.
 //! - An audit of thousands of archives works on [summaries](summarize). The full records stay compressed in
 //!   [`PackedRecords`] until a report needs them.
 

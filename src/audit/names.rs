@@ -82,7 +82,7 @@ pub(crate) fn words(name: &str) -> impl Iterator<Item = &str> {
     all_words(name).filter(|word| PartKind::of_file_name(word).is_none())
 }
 
-/// Returns a key that is equal for all backups of a series.
+/// Returns a key that is equal for all backups of a series, such as the nightly backups of one database.
 ///
 /// The key is the path without its archive extension, and with `#` in place of each date or time. If a path component
 /// has a date, its version numbers also become `#`. For example, `ucp-3.4.5-2026-12-21.tar` becomes `ucp-#-#`. Other
@@ -113,8 +113,8 @@ fn without_extension(path: &str) -> String {
 
 /// Returns whether a directory name says what was backed up (`web-1`, `7`), as opposed to when (`daily`, `2026`).
 fn identifies_source(directory: &str) -> bool {
-    // `directory_words` ignores a short number, which could be a day or a month. `series_of` has already replaced the
-    // dates, so here such a number identifies something, as in `customers/7`.
+    // `directory_words` ignores a short number, because it could be a day or a month. But `series_of` has already
+    // replaced all dates, so a number that is still there identifies something, as in `customers/7`.
     let is_short_number = is_number(directory) && directory.len() <= MAX_DAY_DIGITS;
     is_short_number || directory_words(directory).next().is_some()
 }
@@ -158,8 +158,10 @@ fn replace(text: &str, pattern: &LazyLock<Option<Regex>>, with: impl Replacer) -
     }
 }
 
-/// Replaces version numbers with `#` in a name that had a date, because versions change with upgrades. IP addresses
-/// look similar, but are kept.
+/// Replaces version numbers with `#`, because versions change with upgrades. IP addresses look similar, but are kept.
+///
+/// This is done only if `name` had a date, which is a `#` by now. In other names, the number may be all that tells two
+/// sources apart.
 fn without_version(name: &str) -> String {
     static VERSION: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"[0-9]+(?:\.[0-9]+)+").ok());
     if !name.contains('#') {
@@ -206,6 +208,7 @@ fn all_words(name: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the IPv4 address at the start of `text`.
 fn address(text: &str) -> Option<&str> {
+    // An address has three dots, so it ends at the fourth one, as in `10.0.0.5.tar`.
     let end = text.match_indices('.').nth(3).map_or(text.len(), |(dot, _)| dot);
     text.get(..end).filter(|text| text.parse::<Ipv4Addr>().is_ok())
 }

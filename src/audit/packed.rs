@@ -1,6 +1,9 @@
 //! Keeps the records of thousands of archives in little memory.
 //!
-//! The full records are compressed. The audit works on small summaries, and reports unpack the records one at a time.
+//! A *record* is the JSON report on a verified archive. The full records are compressed. The audit works on small
+//! *summaries* of them, and the writers of its report unpack the full records one at a time.
+//!
+//! The record of a registry's backup also lists its *blobs*, which are the layers and other files of its images.
 //!
 //! All records go into a single buffer. Small long-lived allocations would fragment the heap between the decoders'
 //! large buffers, which was measured to cost 30 KB per archive.
@@ -24,8 +27,8 @@ const MAX_PACKED_BLOBS: usize = 100;
 #[derive(Debug, Default)]
 pub struct PackedRecords {
     bytes: Vec<u8>,
-    /// The compression dictionaries, one for each rule set. Records of the same rule set share most of their text, so
-    /// the first such record serves as the dictionary for the others.
+    /// The compression dictionaries, one for each rule set, which is the description of one product's backups. Records
+    /// of the same rule set share most of their text, so the first one serves as the dictionary for the others.
     dictionaries: Vec<Vec<u8>>,
     dictionary_by_rule_set: BTreeMap<String, usize>,
     /// The locations of the records, in the order of their summaries.
@@ -36,12 +39,15 @@ pub struct PackedRecords {
 #[derive(Debug)]
 pub struct PackedRecord {
     bytes: Range<usize>,
+    /// The index of the dictionary that the record was compressed with.
     dictionary: usize,
+    /// The lists of blobs, if they are too long to compress. [`PackedRecords::push`] moves them out.
     blobs: Option<Box<RegistryBlobs>>,
 }
 
 impl PackedRecords {
-    /// Compresses a record. It gets its index in the audit later, from [`push`](Self::push).
+    /// Compresses a record. Records can be packed in any order. Pass the results to [`push`](Self::push) in the order
+    /// in which the audit lists them.
     pub fn pack(&mut self, mut record: ArchiveRecord) -> PackedRecord {
         let is_long = |blobs: &mut RegistryBlobs| {
             let image_blobs: usize = blobs.images.iter().map(|image| 1 + image.blobs.len()).sum();
@@ -117,8 +123,8 @@ impl PackedRecords {
     }
 }
 
-/// Keeps the errors and warnings that an audit repeats, and the first error of every code. The codes tell whether the
-/// archive is a backup at all.
+/// Keeps the first [`MAX_REPEATED`] errors and as many warnings, because an audit copies those into its report. It also
+/// keeps the first error of every code, because the codes tell a damaged backup from a file that is no backup at all.
 fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
     let mut errors = 0;
     let mut warnings = 0;

@@ -1,6 +1,8 @@
 //! Reads the receipts of archives, and orders archives into series.
 //!
 //! A receipt is the sidecar file that `veritar backup` writes. It names the series, cluster and host of the backup.
+//! A series is the recurring backups of one thing. With `veritar series`, the user records *decisions* about a series,
+//! for example that it has ended. They are stored in the directory of the archives.
 
 use std::collections::BTreeMap;
 
@@ -33,11 +35,13 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
 /// Reads the receipt of each archive, and applies the user's decisions about series, such as that one has ended.
 pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
     let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, read_receipt);
+
+    // The decisions are stored per directory, so the receipts are grouped in the same way.
     let mut by_directory = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
     for (index, (archive, receipt)) in archives.iter().zip(&receipts).enumerate() {
-        let name = archive.name();
-        let directory = parent_path_str(&name);
-        by_directory.entry(directory.to_owned()).or_default().extend(receipt.iter().map(|receipt| (index, receipt)));
+        let Some(receipt) = receipt else { continue };
+        let directory = parent_path_str(&archive.name()).to_owned();
+        by_directory.entry(directory).or_default().push((index, receipt));
     }
 
     let mut summaries = vec![None; archives.len()];
@@ -61,6 +65,7 @@ fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Ve
     let mut summaries = Vec::with_capacity(receipts.len());
     for (receipt, id) in receipts.iter().zip(&ids) {
         let mut summary = ReceiptSummary::from((*receipt).clone());
+        // A backup that was made after the end of its series does not count as ended.
         summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
         let is_name_used_by_other_machine =
             ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
@@ -95,8 +100,8 @@ pub struct SeriesMember<'a> {
     pub archive: &'a ArchivePath,
     /// Whether the archive is empty or its size differs from that in its receipt.
     pub is_damaged: bool,
-    /// Whether neither a receipt nor the file name dates the backup. Only the file time remains, which copying may have
-    /// changed.
+    /// Whether the backup is dated only by its file time, which copying may have changed. Other backups are dated by
+    /// their receipt or file name.
     pub is_undated: bool,
 }
 
@@ -110,7 +115,8 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
     let backups: Vec<(&str, Option<&str>)> = backups.collect();
 
     let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, SeriesPosition<'_>)>>::new();
-    for (((series, archive), name), receipt) in series(&backups).into_iter().zip(archives).zip(&names).zip(&receipts) {
+    for (index, (archive, series)) in archives.iter().zip(series(&backups)).enumerate() {
+        let (Some(name), Some(receipt)) = (names.get(index), receipts.get(index)) else { continue };
         let file_time = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
         let name_time = || time_in_name(archive.file_name()?);
         let position = match receipt {
@@ -127,19 +133,22 @@ pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String
         by_series.entry(series).or_default().push((SeriesMember { archive, is_damaged, is_undated }, position));
     }
 
-    let sorted = by_series.into_values().map(|series| {
-        let (members, positions): (Vec<SeriesMember<'_>>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
-        let mut members: Vec<Option<SeriesMember<'_>>> = members.into_iter().map(Some).collect();
-        let order = in_order(&positions, Timestamp::now()).into_iter();
-        order.filter_map(|index| members.get_mut(index)?.take()).collect()
-    });
-    sorted.collect()
+    by_series.into_values().map(oldest_first).collect()
+}
+
+/// Sorts the members of one series by their positions.
+fn oldest_first<'a>(series: Vec<(SeriesMember<'a>, SeriesPosition<'_>)>) -> Vec<SeriesMember<'a>> {
+    let (members, positions): (Vec<SeriesMember<'a>>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
+    let sorted_indexes = in_order(&positions, Timestamp::now());
+    // Wrapping the members in `Option` allows moving them out in any order.
+    let mut members: Vec<Option<SeriesMember<'a>>> = members.into_iter().map(Some).collect();
+    sorted_indexes.into_iter().filter_map(|index| members.get_mut(index)?.take()).collect()
 }
 
 /// Adds the receipts to the records.
 ///
-/// `found` holds the paths that the search for archives returned. They are reused where possible, because for an object
-/// store the search has already listed the receipts.
+/// `found` holds the paths that the search for archives returned. For an object store, such a path remembers the
+/// listing of its directory. Reusing it saves the request that asks whether a receipt exists.
 pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
     let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
     let path = |record: &ArchiveRecord| match found.get(&record.source) {

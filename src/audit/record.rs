@@ -1,4 +1,7 @@
 //! Derives from the record of an archive which part of a cluster it backs up, and when it was taken.
+//!
+//! A *record* is the JSON report on a verified archive. A *rule set* recognises the backups of one product, such as
+//! Swarm. A *receipt* is the sidecar file in which `veritar backup` describes a backup.
 
 use std::sync::LazyLock;
 
@@ -52,8 +55,8 @@ impl AuditedArchive for ArchiveRecord {
             return None;
         }
 
-        // A receipt uses the product names of `veritar backup`, which are also the words in file names. They include
-        // `images`, which `of_product` does not know.
+        // A receipt names its product with a word that file names also use, such as `swarm` or `images`. `of_product`
+        // would not recognise `images`, so both are looked up with `of_file_name`.
         let from_receipt = self.receipt.as_ref().and_then(|receipt| PartKind::of_file_name(&receipt.product));
         from_receipt.or_else(|| PartKind::of_file_name(self.file_name()))
     }
@@ -63,10 +66,9 @@ impl AuditedArchive for ArchiveRecord {
         let is_other_kind_of_file =
             |finding: &Finding| [code::RULES_NONE.id, code::SOURCE_OTHER_ARCHIVE.id].contains(&&*finding.code);
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
-        self.part().is_none()
-            && self.rules.is_empty()
-            && self.verdict != Overall::Pass
-            && (self.error.is_some() || errors.any(|finding| !is_other_kind_of_file(finding)))
+        let is_unreadable = self.error.is_some() || errors.any(|finding| !is_other_kind_of_file(finding));
+        let is_unrecognised = self.part().is_none() && self.rules.is_empty();
+        is_unrecognised && is_unreadable && self.verdict != Overall::Pass
     }
 
     fn stated_time(&self) -> Option<StatedTime> {
@@ -96,8 +98,8 @@ pub fn time_in_name(name: &str) -> Option<Timestamp> {
 /// Parses the time in a file name. It is either seconds since 1970, or a date such as `2026-12-21` or `20261221` with
 /// an optional time such as `T0315` or `_03-15-00`. A date is interpreted as UTC.
 ///
-/// Ten digits inside a hexadecimal word, as in `1234567890ab`, are probably part of an ID. They only count if the name
-/// states no other time, because a name such as `db1631549510.tar` has the same form.
+/// Ten digits inside a hexadecimal word are ambiguous: `1234567890ab` is an ID, but `db1631549510` contains a time.
+/// Such digits are therefore used only if the name states no other time.
 pub(crate) fn date_in(name: &str) -> Option<StatedTime> {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
     let epoch_outside_ids = words.filter(|word| !is_hexadecimal_id(word)).find_map(epoch_in);
@@ -128,8 +130,8 @@ fn calendar_date_in(name: &str) -> Option<StatedTime> {
     let found = DATE.as_ref()?.captures(name)?;
     let number = |group| found.get(group).and_then(|digits| digits.as_str().parse::<i8>().ok()).unwrap_or_default();
     let year = found.get(1)?.as_str().parse().ok()?;
-    // Month and day are in groups 2 and 3 if the date has separators, and in groups 4 and 5 if not. The other pair is
-    // 0. Groups 6 to 8 hold the hour, minute and second.
+    // Month and day are in groups 2 and 3 for `2026-12-21`, and in groups 4 and 5 for `20261221`. `number` returns 0
+    // for a group that did not match, so each sum picks the one that did. Groups 6 to 8 are hour, minute and second.
     let month = number(2) + number(4);
     let day = number(3) + number(5);
     let time = jiff::civil::DateTime::new(year, month, day, number(6), number(7), number(8), 0).ok()?;

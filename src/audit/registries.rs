@@ -2,6 +2,9 @@
 //!
 //! A registry backup does not state its cluster. If one directory holds the backups of several registries, they are
 //! therefore all assigned to the same cluster at first.
+//!
+//! DTR (Docker Trusted Registry) runs on a cluster, and each of its servers is called a *replica*. A *plain* registry
+//! needs no cluster. Plain registries are told apart by their *series*, which is the recurring backups of one source.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +15,8 @@ use crate::clusters::Cluster;
 use crate::record::AuditedArchive as _;
 use crate::series;
 
-/// Returns whether an archive holds the images of DTR, which cannot be restored without the DTR metadata and UCP.
+/// Returns whether an archive holds the images of DTR, which can only be restored together with the DTR metadata
+/// and the cluster.
 pub(crate) fn belongs_to_dtr(record: &ArchiveRecord) -> bool {
     let replica = record.captured("replica").or_else(|| record.recorded("replica"));
     replica.is_some() || record.captured("storage").is_some_and(|directory| directory.contains("dtr-"))
@@ -43,8 +47,9 @@ pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord]) -> Vec
     }
 
     let has_dtr = archives.iter().filter_map(|index| records.get(*index)).any(belongs_to_dtr);
-    let kept_series = if has_dtr { 0 } else { 1 };
-    let others: Vec<(String, Vec<usize>)> = registries.into_iter().skip(kept_series).collect();
-    archives.retain(|index| !others.iter().flat_map(|(_, archives)| archives).any(|other| other == index));
+    let plain_registries_to_keep = if has_dtr { 0 } else { 1 };
+    let others: Vec<(String, Vec<usize>)> = registries.into_iter().skip(plain_registries_to_keep).collect();
+    let is_moved = |index: &usize| others.iter().any(|(_, moved)| moved.contains(index));
+    archives.retain(|index| !is_moved(index));
     others.into_iter().map(|(series, archives)| Cluster { id: Some(series), archives, is_registry: true }).collect()
 }

@@ -1,4 +1,6 @@
 //! Reads what earlier runs of `veritar rehearse` found, from their history or their JSON reports.
+//!
+//! A *rehearsal* is a trial restore. A *history* is a file to which each run appends its report as one line.
 
 use std::collections::HashMap;
 use std::fs::File;

@@ -1,4 +1,10 @@
 //! Selects the archives that a cluster would be restored from.
+//!
+//! A *backup set* has one archive for each *part* of the cluster: Swarm, its management layer UCP, the metadata of the
+//! registry DTR, and its images. A *record* is the JSON report on a verified archive.
+//!
+//! An archive has a *stated time* if its content, its name or its receipt (the sidecar file of `veritar backup`) says
+//! when it was taken. Otherwise only the modification time of the file is known, which copying may have made later.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -12,6 +18,9 @@ use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
 use crate::images;
 use crate::record::AuditedArchive as _;
 
+/// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
+const MAX_EARLIER_SETS: usize = 1000;
+
 /// The existing archives of one cluster, from which backup sets are chosen.
 pub(crate) struct Candidates<'a> {
     records: &'a [ArchiveRecord],
@@ -21,10 +30,11 @@ pub(crate) struct Candidates<'a> {
 
 #[derive(Clone, Copy)]
 struct Candidate {
+    /// The index of the archive's record.
     index: usize,
     kind: PartKind,
     status: PartStatus,
-    /// Archives without a time count as the oldest.
+    /// When the backup was taken. If that is unknown, this is the earliest possible time.
     taken: Timestamp,
     /// The sequence number from the receipt, which orders backups with the same time.
     sequence: Option<u64>,
@@ -34,18 +44,27 @@ struct Candidate {
     newest_member: Option<Timestamp>,
 }
 
+/// The sort key of an archive, which is highest for the newest one. The fields are compared from top to bottom.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Recency {
+    /// The best estimate of when the backup was taken.
+    estimated_time: Timestamp,
+    sequence: Option<u64>,
+    taken: Timestamp,
+}
+
 impl Candidate {
     /// Returns a sort key that is highest for the newest archive.
     ///
     /// Copying can change file times in any order, but not the times of members. For a passing archive without a stated
     /// time, the newest member therefore decides.
-    fn order(&self) -> (Timestamp, Option<u64>, Timestamp) {
+    fn recency(&self) -> Recency {
         let uses_members = self.status == PartStatus::Present && !self.is_stated;
-        let time = match self.newest_member {
+        let estimated_time = match self.newest_member {
             Some(newest_member) if uses_members => newest_member.min(self.taken),
             _ => self.taken,
         };
-        (time, self.sequence, self.taken)
+        Recency { estimated_time, sequence: self.sequence, taken: self.taken }
     }
 }
 
@@ -78,7 +97,7 @@ impl<'a> Candidates<'a> {
         let newest = |kind: &PartKind| {
             let of_kind = self.archives.iter().filter(|archive| archive.kind == *kind);
             let passed = of_kind.filter(|archive| archive.status == PartStatus::Present);
-            let archive = passed.max_by_key(|archive| archive.order())?.index;
+            let archive = passed.max_by_key(|archive| archive.recency())?.index;
             Some(Part { kind: *kind, status: PartStatus::Present, archive: Some(archive) })
         };
         kinds.iter().filter_map(newest).collect()
@@ -121,28 +140,19 @@ impl<'a> Candidates<'a> {
         // An undated archive that was copied later must not count as newer than the dated ones.
         let capped = || archives().map(move |archive| Candidate { taken: archive.taken.min(newest), ..archive });
 
-        // Hourly Swarm backups are common, and the one closest to the UCP backup fits best. The UCP backup must
-        // therefore be chosen first. It comes after Swarm in `kinds`, so the loop runs in reverse.
+        // The choice of the Swarm backup depends on the time of the UCP backup. UCP comes after Swarm in `kinds`, so
+        // the loop runs in reverse.
         let mut ucp_time = newest;
         let mut parts: Vec<Part> = Vec::with_capacity(kinds.len());
         for kind in kinds.iter().rev().copied() {
             let of_kind = || capped().filter(move |archive| archive.kind == kind);
-            let recent = || of_kind().filter(move |archive| archive.taken >= oldest);
-            let passed = recent().filter(|archive| archive.status == PartStatus::Present);
-            let best = match kind {
-                PartKind::Swarm => passed
-                    .min_by_key(|archive| (archive.taken.duration_since(ucp_time).abs(), Reverse(archive.sequence))),
-                _ => passed.max_by_key(Candidate::order),
-            };
-            // If no archive passed, one that could not be opened is preferred to a damaged one, because it may be
-            // intact.
-            let is_undecided = |archive: &Candidate| archive.status == PartStatus::Undecided;
-            let chosen = best.or_else(|| recent().max_by_key(|archive| (is_undecided(archive), archive.order())));
+            let recent: Vec<Candidate> = of_kind().filter(|archive| archive.taken >= oldest).collect();
+            let chosen = choose(kind, &recent, ucp_time);
             if kind == PartKind::Ucp {
                 ucp_time = chosen.map_or(newest, |archive| archive.taken);
             }
 
-            let newest_of_kind = of_kind().max_by_key(Candidate::order);
+            let newest_of_kind = of_kind().max_by_key(Candidate::recency);
             let (status, archive) = match (chosen, newest_of_kind) {
                 (Some(archive), _) => (archive.status, Some(archive.index)),
                 (None, Some(archive)) => (PartStatus::Stale, Some(archive.index)),
@@ -158,14 +168,36 @@ impl<'a> Candidates<'a> {
     pub(crate) fn newer_failures(&self, part: &Part) -> Vec<&'a ArchiveRecord> {
         let selected = self.archives.iter().find(|archive| Some(archive.index) == part.archive);
         let is_newer = |archive: &&Candidate| {
-            selected.is_some_and(|selected| archive.kind == part.kind && archive.order() > selected.order())
+            selected.is_some_and(|selected| archive.kind == part.kind && archive.recency() > selected.recency())
         };
         let failures = self.archives.iter().filter(is_newer).filter(|archive| archive.status != PartStatus::Present);
         failures.filter_map(|archive| self.records.get(archive.index)).collect()
     }
 }
 
-/// Returns the time of each archive by record index. The sequence numbers in receipts correct times from a wrong clock.
+/// Chooses the archive of one part from those that are `recent` enough for the set.
+fn choose(kind: PartKind, recent: &[Candidate], ucp_time: Timestamp) -> Option<Candidate> {
+    let passed = recent.iter().copied().filter(|archive| archive.status == PartStatus::Present);
+    let best_passed = if kind == PartKind::Swarm {
+        // Hourly Swarm backups are common, and the one closest to the UCP backup fits best.
+        let distance_to_ucp = |archive: &Candidate| archive.taken.duration_since(ucp_time).abs();
+        passed.min_by_key(|archive| (distance_to_ucp(archive), Reverse(archive.sequence)))
+    } else {
+        passed.max_by_key(Candidate::recency)
+    };
+    if best_passed.is_some() {
+        return best_passed;
+    }
+
+    // An archive that could not be opened may be intact, so it is preferred to a damaged one.
+    let is_undecided = |archive: &Candidate| archive.status == PartStatus::Undecided;
+    recent.iter().copied().max_by_key(|archive| (is_undecided(archive), archive.recency()))
+}
+
+/// Returns the time of each archive by record index.
+///
+/// Receipts number the backups of a series. A time that contradicts these numbers comes from a wrong clock, and is
+/// replaced with the time of a neighbouring backup.
 pub(crate) fn times(
     records: &[ArchiveRecord],
     archives: &[usize],
@@ -184,6 +216,3 @@ pub(crate) fn times(
     });
     in_series.collect()
 }
-
-/// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
-const MAX_EARLIER_SETS: usize = 1000;

@@ -1,4 +1,7 @@
 //! Sorts backups into series by their receipts and file names.
+//!
+//! A *series* is the recurring backups of one thing, such as the nightly backups of a Swarm. A *receipt* is the sidecar
+//! file in which `veritar backup` describes a backup and names its series.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,15 +12,15 @@ use crate::names::series_of;
 /// A backup without a receipt joins the series whose paths differ from its own only in dates. If there is no such
 /// series, or more than one, its path without dates becomes the name of a new series.
 pub(crate) fn series(backups: &[(&str, Option<&str>)]) -> Vec<String> {
-    let mut known = BTreeMap::<String, BTreeSet<&str>>::new();
+    let mut series_by_undated_path = BTreeMap::<String, BTreeSet<&str>>::new();
     for (path, series) in backups {
-        known.entry(series_of(path)).or_default().extend(*series);
+        series_by_undated_path.entry(series_of(path)).or_default().extend(*series);
     }
 
     let mut assigned = Vec::with_capacity(backups.len());
     for (path, named_series) in backups {
         let undated_path = series_of(path);
-        let similar_series = match known.get(&undated_path) {
+        let similar_series = match series_by_undated_path.get(&undated_path) {
             Some(series) if series.len() == 1 => series.first().copied(),
             _ => None,
         };

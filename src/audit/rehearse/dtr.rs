@@ -5,7 +5,8 @@
 //! metadata:  tables manifests and tags  ──►  repositories/…
 //! ```
 //! A standard registry stores each blob, such as a layer, under its digest, and keeps manifests and tags as files. DTR
-//! stores a blob under an ID instead, and keeps the digests, manifests and tags in its database.
+//! (Docker Trusted Registry) stores a blob under an ID instead, and keeps the digests, manifests and tags in its
+//! database. A *manifest* lists the blobs of an image, and a *tag* gives a manifest a name.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -82,13 +83,15 @@ impl Storage<'_> {
     /// Adds a manifest to its repository, with links to the blobs that it needs.
     fn add_manifest(&self, row: &Value) -> RowResult {
         let (repository, sha256) = self.split_manifest_key(row["pk"].as_str()?)?;
+        // `payload` is the manifest itself, in base64. It is either a string, or an object with the string in `data`.
         let payload = row["payload"].as_str().or_else(|| row["payload"]["data"].as_str());
         let document = payload.and_then(|payload| BASE64_STANDARD.decode(payload).ok());
         let layers = row["layers"].as_array().into_iter().flatten();
+        // Old versions list only the digest of each layer.
         let layers = layers.map(|layer| if layer.is_string() { layer } else { &layer["digest"] });
         let blobs = layers.chain([&row["configDigest"]]).filter_map(|digest| hex_digits(digest.as_str()?));
 
-        // The row is valid, so from here on `?` passes on input and output errors.
+        // Above, `?` skips an invalid row. Inside this closure, it returns an input or output error instead.
         let add = || {
             let stored = self.blob_path(sha256);
             if let Some(document) = document
@@ -109,7 +112,8 @@ impl Storage<'_> {
     fn add_tag(&self, row: &Value) -> RowResult {
         let (repository, sha256) = self.split_manifest_key(row["digestPK"].as_str()?)?;
         let (_, tag) = row["pk"].as_str()?.rsplit_once(':')?;
-        if !is_name(tag, MAX_TAG_BYTES) || !repository.join("_manifests/revisions/sha256").join(sha256).exists() {
+        let manifest = repository.join("_manifests/revisions/sha256").join(sha256);
+        if !is_name(tag, MAX_TAG_BYTES) || !manifest.exists() {
             return None;
         }
         Some(link(&repository.join("_manifests/tags").join(tag).join("current"), sha256))

@@ -1,5 +1,7 @@
 //! Restores a snapshot of etcd, and checks that the restored server has the same revision and number of keys as the
 //! snapshot.
+//!
+//! etcd is the key-value database of Kubernetes and UCP. Its *revision* is a counter that every change increases.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -79,7 +81,7 @@ struct Figures {
     keys: Option<u64>,
 }
 
-/// Reads the figures with veritar's `etcd-snapshot` probe, independently of etcd.
+/// Reads the figures with veritar's own parser, the `etcd-snapshot` probe, so that they do not depend on etcd.
 fn read_figures(path: &Path, limits: &Limits) -> Result<Figures, Failure> {
     let mut file = File::open(path).map_err(input_output)?;
     let size = file.metadata().map_err(input_output)?.len();
@@ -107,11 +109,12 @@ fn read_figures(path: &Path, limits: &Limits) -> Result<Figures, Failure> {
 
 /// Runs [`SCRIPT`] in a sandbox, and compares what etcd reports with the `expected` figures.
 fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut Rehearsal) -> Result<(), Failure> {
-    // Since etcd 3.6, `etcdctl` cannot restore.
+    // `etcdutl` is preferred, because `etcdctl` cannot restore a snapshot since etcd 3.6.
     let restorer = if find_program("etcdutl").is_some() { "etcdutl" } else { "etcdctl" };
     let tools = ["etcd", "etcdctl", "etcdutl", "sleep"].map(|name| Some((name, find_program(name)?)));
     let tools: Vec<_> = tools.into_iter().flatten().collect();
     let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());
+    // After the script come its `$0`, `$1` and `$2`.
     let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "etcd".into(), work.path().into(), restorer.into()];
     let sandbox = Sandbox::start(work, &shell, &arguments, &tools).map_err(not_possible)?;
 

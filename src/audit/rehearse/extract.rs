@@ -26,7 +26,8 @@ use veritar_verify::{Archive, ArchiveReader, Digests, Error, ReadOptions, walk};
 const MAX_DEPTH: usize = 64;
 /// The amount of disk space that extraction leaves free for other programs.
 const RESERVED_BYTES: u64 = 256 << 20;
-/// Blocks of this size that contain only zeros are written as holes, because the Raft log of a Swarm is mostly zeros.
+/// Blocks of this size that contain only zeros are written as holes, because some files, such as the database of a
+/// Swarm, are mostly zeros.
 const BLOCK_BYTES: usize = 4096;
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
@@ -101,7 +102,7 @@ pub fn extract_archive(
 
     let write = || {
         let root = openat(CWD, target, DIRECTORY_FLAGS, Mode::empty()).map_err(|error| target_error(error.into()))?;
-        // The error is stored outside the extractor, because a walk that was stopped does not return its sink.
+        // The error is stored outside the extractor, because `walk` does not return the extractor after a stop.
         let mut error = None;
         let extractor = Extractor::new(root, select, &options.limits, stop, &mut error);
         let (outcome, extractor) = walk(archive, extractor, options, secrets)?.settle().into_parts();
@@ -237,15 +238,20 @@ struct Extractor<'a, S> {
     /// The names and handles of the directories leading to the previous member. The next member usually shares them.
     directories: Vec<(Vec<u8>, OwnedFd)>,
     free_space: FreeSpace,
+    /// The file that the content of the current member is written to.
     file: Option<OpenFile>,
+    /// The number of selected members so far.
     members: u64,
     extracted: Extracted,
+    /// Receives the error that stopped the extraction.
     error: &'a mut Option<ExtractError>,
 }
 
 struct OpenFile {
+    /// The path of the member, for messages.
     path: Vec<u8>,
     file: File,
+    /// The length so far, including holes. The next data is written at this offset.
     bytes: u64,
 }
 
@@ -276,7 +282,7 @@ impl<'a, S: Select> Extractor<'a, S> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(ExtractError::Cancelled);
         }
-        // Tar programs stop at the end of the first archive in a concatenation.
+        // A file can hold several tars in a row. Tar programs extract only the first one, so the others are skipped.
         if entry.archive > 0 {
             return Ok(MemberAction::Skip);
         }
@@ -327,7 +333,8 @@ impl<'a, S: Select> Extractor<'a, S> {
     fn directory(&mut self, path: &[u8]) -> Result<&OwnedFd, Errno> {
         let mut depth = 0;
         for name in path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()) {
-            if self.directories.get(depth).is_none_or(|(known, _)| known != name) {
+            let is_already_open = self.directories.get(depth).is_some_and(|(open, _)| open == name);
+            if !is_already_open {
                 self.directories.truncate(depth);
                 let above = self.directories.last().map_or(&self.root, |(_, directory)| directory);
                 match mkdirat(above, name, Mode::RWXU) {
@@ -446,6 +453,7 @@ impl<S: Select> Sink for Extractor<'_, S> {
             return self.stop_on_error(Err(ExtractError::Incomplete));
         }
         self.extracted.bytes = self.extracted.bytes.saturating_add(open.bytes);
+        // Zeros were not written, so a file that ends with them is still too short.
         let ended = open.file.set_len(open.bytes).map_err(|error| failed(&open.path, error));
         self.stop_on_error(ended)
     }
@@ -486,6 +494,7 @@ fn refused(member: &[u8], reason: &str) -> ExtractError {
     ExtractError::Unsafe { member: escaped_short(member), reason: reason.to_owned() }
 }
 
+/// Converts an error of the system. Errors that the member's name has caused make the member unsafe.
 fn failed(member: &[u8], error: impl Into<io::Error>) -> ExtractError {
     let error = error.into();
     match error.raw_os_error() {

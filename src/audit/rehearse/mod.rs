@@ -5,8 +5,9 @@
 //! verified archive ──► extract ──► work_dir ──► engine in a sandbox ──► what it lists ─┐
 //!                                     └──────► what the files say ─────────────────────┴─► findings, times ──► report
 //! ```
-//! Each product has a module that restores it: `swarm`, `ucp`, `etcd` and `registry`. The engine, which is the server
-//! program that reads the restored data, has no network access and runs none of the restored workload.
+//! Each product has a module that restores it: `swarm`, `ucp` (the management layer of Docker Enterprise), `etcd` and
+//! `registry` (including Docker Trusted Registry, DTR). The *engine* is the server program that reads the restored
+//! data. It has no network access and runs none of the restored workload.
 
 mod dtr;
 mod etcd;
@@ -84,6 +85,7 @@ pub struct Rehearsal {
 /// The reason why a rehearsal ended early.
 #[derive(Debug)]
 pub(crate) enum Failure {
+    /// The rehearsal reports a finding with this code and message.
     Finding(&'static Code, String),
     /// Reading or writing failed, so nothing is known about the backup.
     InputOutput(String),
@@ -161,7 +163,7 @@ impl Rehearsal {
     }
 
     /// Runs and times a step that only a rehearsal needs.
-    fn check_step<T>(&mut self, name: &'static str, run: impl FnOnce() -> T) -> T {
+    fn rehearsal_only_step<T>(&mut self, name: &'static str, run: impl FnOnce() -> T) -> T {
         let start = Instant::now();
         let result = run();
         self.steps.push(TimedStep { name, duration: start.elapsed(), is_restore: false });
@@ -222,8 +224,8 @@ pub fn rehearse(
         rehearsal.fail(failure);
     }
 
-    // The remaining time is reported as its own step, because removing thousands of small files takes longer than
-    // restoring them. The first step, the verification, ran before `started`.
+    // The time outside the timed steps is reported as a step of its own. It can be large, because removing thousands of
+    // small files takes longer than restoring them. The sum skips the verification, which ran before `started`.
     let in_steps: Duration = rehearsal.steps.iter().skip(1).map(|step| step.duration).sum();
     let duration = started.elapsed().saturating_sub(in_steps);
     rehearsal.steps.push(TimedStep { name: "compare and clean up", duration, is_restore: false });

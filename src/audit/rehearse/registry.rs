@@ -49,6 +49,7 @@ pub(super) fn rehearse(
     context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
+    // Docker Trusted Registry (DTR) can store blobs under IDs. Only its metadata says which digest each ID has.
     if metadata.is_none() && archive.outcome.rules.iter().any(|set| set.id == "dtr-images-id") {
         let message = "its blobs are stored by ID; name the backup of the metadata of DTR, too";
         return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
@@ -77,7 +78,7 @@ pub(super) fn rehearse(
     let (sandbox, server) = rehearsal.step("start the registry", || start(&work, &program, &options.stop))?;
     rehearsal.engine = Some("docker-registry".to_owned());
     let client = Client { server, stop: &options.stop };
-    let pulled = rehearsal.check_step("pull every tag", || client.pull_all(&tags));
+    let pulled = rehearsal.rehearsal_only_step("pull every tag", || client.pull_all(&tags));
     let pulled = pulled.map_err(Failure::InputOutput)?;
     drop(sandbox);
 
@@ -110,6 +111,7 @@ fn report_pulled(tags: &[Tag], pulled: Pulled, rehearsal: &mut Rehearsal) {
         rehearsal.add(&code::REHEARSE_MISSING, message);
     }
     rehearsal.restored.push(Restored { what: TAG.into(), expected, restored: expected - failed.len() as u64 });
+    // Only intact blobs are counted, because a damaged one is already reported through the tags that need it.
     rehearsal.restored.push(Restored { what: "blob".into(), expected: blobs, restored: blobs });
 }
 
@@ -131,7 +133,7 @@ fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, St
 struct Tag {
     repository: String,
     name: String,
-    /// The digest in the tag's `link` file.
+    /// The digest of the manifest that the tag names, which the registry stores in the file `current/link`.
     digest: String,
 }
 
@@ -244,7 +246,7 @@ impl Client<'_> {
 
     /// Pulls the manifests of a tag, for all platforms.
     fn pull_tag(&self, tag: &Tag) -> Needed {
-        let manifest = self.fetch(&format!("/v2/{}/manifests/{}", tag.repository, tag.name))?;
+        let manifest = self.fetch_manifest(&format!("/v2/{}/manifests/{}", tag.repository, tag.name))?;
         if digest_of(&manifest) != tag.digest {
             let expected = escaped_short(tag.digest.as_bytes());
             return Err(format!("the registry has {} instead of {expected}", digest_of(&manifest)));
@@ -265,7 +267,7 @@ impl Client<'_> {
     ) -> Result<(), String> {
         let depth = depth.checked_sub(1).ok_or("too many indexes inside each other")?;
         let shown = escaped_short(digest.as_bytes());
-        let manifest = self.fetch(&format!("/v2/{repository}/manifests/{digest}"))?;
+        let manifest = self.fetch_manifest(&format!("/v2/{repository}/manifests/{digest}"))?;
         if digest_of(&manifest) != digest {
             return Err(format!("manifest {shown} is changed"));
         }
@@ -279,6 +281,7 @@ impl Client<'_> {
         // Layers with URLs are downloaded from those URLs, so the registry need not have them.
         let layers = list("layers").filter(|layer| layer.get("urls").is_none());
         blobs.extend(manifest.get("config").into_iter().chain(layers).filter_map(|blob| digest_in(blob, "digest")));
+        // The old manifest format, schema 1, lists its layers under other names.
         blobs.extend(list("fsLayers").filter_map(|layer| digest_in(layer, "blobSum")));
         Ok(())
     }
@@ -288,17 +291,19 @@ impl Client<'_> {
         let shown = escaped_short(digest.as_bytes());
         let failed = |error: io::Error| format!("layer {shown}: {error}");
         for (index, repository) in repositories.iter().enumerate() {
-            let method = if index == 0 { "GET" } else { "HEAD" };
+            let is_first = index == 0;
+            let method = if is_first { "GET" } else { "HEAD" };
             let request = format!("{method} /v2/{repository}/blobs/{digest}");
             let (status, mut body) = self.server.send(&request, "", "").map_err(failed)?;
             if status != 200 {
                 return Err(format!("layer {shown}: status {status}"));
             }
-            if index > 0 {
+            if !is_first {
                 continue;
             }
 
-            let (mut hasher, mut buffer) = (Sha256::new(), vec![0; BUFFER_BYTES]);
+            let mut hasher = Sha256::new();
+            let mut buffer = vec![0; BUFFER_BYTES];
             loop {
                 if self.stop.load(Ordering::Relaxed) {
                     return Err("cancelled".to_owned());
@@ -315,7 +320,7 @@ impl Client<'_> {
         Ok(())
     }
 
-    fn fetch(&self, path: &str) -> Result<Vec<u8>, String> {
+    fn fetch_manifest(&self, path: &str) -> Result<Vec<u8>, String> {
         if self.stop.load(Ordering::Relaxed) {
             return Err("cancelled".to_owned());
         }

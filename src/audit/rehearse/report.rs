@@ -1,4 +1,6 @@
 //! Reports on rehearsals, as text and as JSON.
+//!
+//! A *rehearsal* is the trial restore of one archive. Its *recovery time* is the time that a real restore would take.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -95,7 +97,7 @@ impl RehearsalRun {
         out.flush()
     }
 
-    /// Writes the JSON document on a single line, as a history file stores it.
+    /// Writes the JSON document on a single line, for a history file that has one line for each run.
     ///
     /// # Errors
     /// The output could not be written.

@@ -6,7 +6,10 @@
 //!    └────────────────── socket in the work directory ──────────────────────────────┘
 //! ```
 //! When the pipe closes, the first process ends, and the kernel ends all others and removes their mounts and
-//! interfaces. That also happens if veritar is killed.
+//! interfaces. The pipe also closes if veritar is killed.
+//!
+//! The script reports back through files in the work directory: `setup` has its own output, `isolation` describes its
+//! network, `log` has the output of the server, and `exit` has the server's exit code.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -82,12 +85,13 @@ pub fn missing_for_sandbox(programs: &[(&str, &str)]) -> Vec<String> {
 pub(crate) struct Sandbox<'a> {
     work: &'a Path,
     process: Child,
+    /// The pipe on which the script receives `start` and `end`.
     control: Option<ChildStdin>,
 }
 
 impl<'a> Sandbox<'a> {
-    /// Starts `program` with `arguments` in a new sandbox. The only other programs it can find are `tools`, each given
-    /// as a name and the path that this name links to.
+    /// Starts `program` with `arguments` in a new sandbox. Its `PATH` contains only `tools`. Each tool is given as the
+    /// name to call it by and the path of the real program.
     ///
     /// # Errors
     /// Returns a message if the sandbox could not be set up. In that case, `program` was not started.

@@ -1,8 +1,10 @@
 //! Restores the directory of a Swarm manager into an engine that can start no container.
 //!
-//! The engine's only container runtime is `/bin/false`, and it has no images. Either fact alone keeps the restored
-//! services from running. The engine also has no network. All three conditions are checked before the Swarm is
-//! restored.
+//! The *engine* is a `dockerd` in a sandbox. The Swarm keeps its *objects*, such as services and secrets, in a database
+//! called the *Raft log*. The rehearsal compares the objects in that log with those that the restored engine lists.
+//!
+//! The restored services must not run. Before the restore, three safeguards are therefore checked: the engine's only
+//! container runtime is `/bin/false`, it has no images, and it has no network.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsString;
@@ -27,12 +29,12 @@ use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArch
 /// The name of the runtime that starts nothing.
 const RUNTIME: &str = "veritar-none";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// An engine with a long log needs time to become the leader.
+/// A restored manager answers only once it is the leader of the Swarm, which takes a while if the Raft log is long.
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
-/// In the sandbox, every port is free.
+/// The address of the restored manager. The usual port can be used, because the sandbox has a network of its own.
 const ADDRESS: &str = "127.0.0.1:2377";
-/// The file with the manager's private key and the key of its Raft log, which is the database of the Swarm. If the
-/// Swarm is autolocked, the file is encrypted with the unlock key.
+/// The file with the manager's private key and the key of its Raft log. If Docker's `autolock` option is on, the file
+/// is encrypted with an *unlock key* that the user has to supply.
 const KEY_FILE: &str = "certificates/swarm-node.key";
 /// The maximum number of objects that a message names.
 const MAX_NAMES: usize = 5;
@@ -76,7 +78,7 @@ pub(super) fn rehearse(
         let message = format!("the engine has node {}, and the backup {node}", escaped_short(restored_node.as_bytes()));
         return Err(Failure::Finding(&code::REHEARSE_NEW_CLUSTER, message));
     }
-    let objects = rehearsal.check_step("list everything", || engine.objects(options))?;
+    let objects = rehearsal.rehearsal_only_step("list everything", || engine.objects(options))?;
     compare_swarm(&expected, &objects, rehearsal);
     engine.check_nothing_ran()
 }
@@ -97,8 +99,9 @@ fn find_engine(options: &RehearsalOptions, written_by: Option<&str>) -> Result<(
     let mut programs = options.dockerd.clone();
     if programs.is_empty() {
         programs.extend(find_programs("dockerd").filter_map(|path| path.canonicalize().ok()));
-        let mut known = HashSet::new();
-        programs.retain(|path| known.insert(path.clone()));
+        // Several directories can lead to the same program.
+        let mut seen = HashSet::new();
+        programs.retain(|path| seen.insert(path.clone()));
     }
 
     let mut best: Result<(PathBuf, String), Failure> = Err(not_possible("dockerd cannot be read"));
@@ -157,7 +160,8 @@ fn release(version: &str) -> &str {
 /// are skipped, because they would make the engine look for its old cluster. `root` remembers the manager's directory,
 /// to detect a second one.
 fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
-    // Try every component of the path as the start of the manager's files.
+    // Try every way to split the path at a slash. For `backup/swarm/raft/wal/0.wal`, the match has `before` equal to
+    // `backup/swarm/` and `rest` equal to `raft/wal/0.wal`.
     let after_slashes = memchr::memchr_iter(b'/', path).map(|slash| slash + 1);
     for start in std::iter::once(0).chain(after_slashes) {
         let (before, rest) = path.split_at_checked(start).unwrap_or_default();
@@ -233,7 +237,7 @@ fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failu
     store.finish().map_err(in_log)
 }
 
-/// Returns the sorted Raft files of one `kind`, which is `wal` or `snap`.
+/// Returns the sorted Raft files of one `kind`: `snap` for snapshots, or `wal` for the log of changes.
 ///
 /// `raft` can have a subdirectory for each format version, such as `wal` and `wal-v3-encrypted`. Only the newest one is
 /// used, and its name sorts last.
@@ -356,6 +360,7 @@ fn listed_object(kind: SwarmObjectKind, object: &Value) -> Option<((SwarmObjectK
         return None;
     }
     let id = text("/ID").or_else(|| text("/Id"))?;
+    // Only configs are compared by content, because the engine does not reveal the content of secrets.
     let data = if kind == SwarmObjectKind::Config {
         let content = STANDARD.decode(text("/Spec/Data").unwrap_or_default()).unwrap_or_default();
         Some(Sha256::digest(content).into())

@@ -1,5 +1,6 @@
 //! Rehearses a UCP backup: restores its etcd database, and tests its server certificate in a TLS handshake.
 //!
+//! UCP (Universal Control Plane) is the management layer of Docker Enterprise. A *rehearsal* is a trial restore.
 //! Running UCP itself needs the vendor's images. The module `ucp_restore` does that on request.
 
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use zeroize::Zeroizing;
 
 use super::{Failure, Rehearsal, RehearsalContext, VerifiedArchive, etcd, tls, ucp_restore};
 
-/// The directory of the certificate that browsers, nodes and client bundles see.
+/// The directory of the certificate that UCP presents to browsers, nodes and other clients.
 const CERTIFICATES: &[u8] = b"ucp-controller-server-certs";
 const KEY: &str = "key.pem";
 const CERTIFICATE: &str = "cert.pem";
@@ -51,6 +52,7 @@ pub(super) fn rehearse(
         }
     }
 
+    // UCP's own restore creates another work directory, so this one is removed first.
     drop(work);
     if context.options.with_ucp { ucp_restore::rehearse(archive, &containers, context, rehearsal) } else { Ok(()) }
 }
@@ -88,7 +90,9 @@ fn extracted_name(path: &[u8]) -> Option<Vec<u8>> {
 
 /// Tests the certificate that was extracted to `directory`, if there is one, and adds the result to `rehearsal`.
 fn check_certificate(directory: &Path, rehearsal: &mut Rehearsal) {
-    let Some(accepted) = rehearsal.check_step("serve the certificate", || serve_certificate(directory)) else { return };
+    let Some(accepted) = rehearsal.rehearsal_only_step("serve the certificate", || serve_certificate(directory)) else {
+        return;
+    };
     rehearsal.restored.push(Restored {
         what: "certificate".into(),
         expected: 1,
@@ -100,8 +104,10 @@ fn check_certificate(directory: &Path, rehearsal: &mut Rehearsal) {
     }
 }
 
-/// Returns the container that a `docker inspect` dump such as `ucp-proxy.json` describes. Containers of Swarm services,
-/// whose names contain dots, are left out because a restore gives them new names.
+/// Returns the name of the container that a member describes, such as `ucp-proxy` for `ucp-proxy.json`. The backup has
+/// such a file for each running container.
+///
+/// A name with dots belongs to a Swarm service. It is left out, because a restore gives that container a new name.
 fn container(member: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(member).ok()?.strip_suffix(".json")?;
     (name.starts_with("ucp-") && !name.contains('.')).then(|| name.to_owned())

@@ -1,5 +1,7 @@
 //! Runs UCP's own restore in a temporary Swarm, with the images of UCP on this machine.
 //!
+//! UCP (Universal Control Plane) is the management layer of Docker Enterprise. A *rehearsal* is a trial restore.
+//!
 //! This is the only rehearsal that runs containers. They are UCP's own, and they run as root, but without a network and
 //! on a read-only file system.
 
@@ -62,13 +64,14 @@ pub(super) fn rehearse(
     // The containers use a cgroup named after the work directory. When `WorkDir` is dropped, it removes both the
     // directory and the cgroup of that name.
     let work = options.work_dir()?;
-    let image = rehearsal.check_step("copy the images", || save_images(version, work.path(), options))?;
+    let image = rehearsal.rehearsal_only_step("copy the images", || save_images(version, work.path(), options))?;
     rehearsal.step("decrypt", || context.copy_tar(archive, &work.path().join("backup.tar")))?;
 
     std::fs::write(work.path().join("daemon.json"), "{}").map_err(input_output)?;
     let tools = ["dockerd", "docker", "containerd", "containerd-shim", "containerd-shim-runc-v2", "runc", "sleep"];
     let tools: Vec<_> = tools.iter().filter_map(|name| Some((*name, find_program(name)?))).collect();
     let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());
+    // After the script come its `$0`, `$1` and `$2`.
     let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "ucp".into(), work.path().into(), image.clone().into()];
     let sandbox = Sandbox::start(&work, &shell, &arguments, &tools).map_err(not_possible)?;
     let wait_for = |name: &str, code| {
@@ -81,17 +84,17 @@ pub(super) fn rehearse(
 
     let running = std::fs::read_to_string(work.path().join("containers")).map_err(input_output)?;
     let running: BTreeSet<&str> = running.lines().collect();
-    let missing: Vec<String> = containers
+    let stopped: Vec<String> = containers
         .iter()
         .filter(|name| !running.contains(name.as_str()))
         .map(|name| escaped_short(name.as_bytes()))
         .collect();
     let expected = containers.len() as u64;
-    if !missing.is_empty() {
-        let message = format!("{} of {expected} containers of UCP do not run: {}", missing.len(), missing.join(", "));
+    if !stopped.is_empty() {
+        let message = format!("{} of {expected} containers of UCP do not run: {}", stopped.len(), stopped.join(", "));
         rehearsal.add(&code::REHEARSE_MISSING, message);
     }
-    rehearsal.restored.push(Restored { what: CONTAINER.into(), expected, restored: expected - missing.len() as u64 });
+    rehearsal.restored.push(Restored { what: CONTAINER.into(), expected, restored: expected - stopped.len() as u64 });
     Ok(())
 }
 

@@ -1,10 +1,12 @@
 //! Manages the work directory of a rehearsal, and removes those that killed runs left behind.
 //!
+//! A *rehearsal* is a trial restore, and its work directory holds the extracted backup.
+//!
 //! A leftover directory is removed only if it certainly belongs to veritar. It must have the expected name, owner and
 //! mode. It must also contain a marker file with the directory's own inode number. A running rehearsal keeps its marker
 //! locked, so a directory with a locked marker is left alone.
 
-use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
+use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
@@ -68,7 +70,8 @@ impl WorkDir {
         for entry in std::fs::read_dir(parent)?.flatten() {
             if entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes()) {
                 let path = parent.canonicalize()?.join(entry.file_name());
-                if let Some(_marker) = abandoned(&path) {
+                // The marker stays locked until the directory is gone.
+                if let Some(_marker) = lock_if_abandoned(&path) {
                     remove(&path)?;
                     removed.push(path);
                 }
@@ -94,7 +97,7 @@ fn marker_text(directory: &Path) -> io::Result<String> {
 
 /// If a killed run left this directory, locks and returns its marker. Returns `None` if the directory is in use or may
 /// not belong to veritar.
-fn abandoned(path: &Path) -> Option<File> {
+fn lock_if_abandoned(path: &Path) -> Option<File> {
     let user = rustix::process::geteuid().as_raw();
     let directory = path.symlink_metadata().ok()?;
     let is_private_directory = directory.is_dir() && directory.uid() == user && directory.mode() & 0o7777 == 0o700;
@@ -109,10 +112,8 @@ fn abandoned(path: &Path) -> Option<File> {
     if !is_own_file {
         return None;
     }
-    match marker.try_lock() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock | TryLockError::Error(_)) => return None,
-    }
+    // This fails if a running rehearsal holds the lock.
+    marker.try_lock().ok()?;
 
     let mut text = String::new();
     (&mut marker).take(MAX_MARKER_BYTES).read_to_string(&mut text).ok()?;

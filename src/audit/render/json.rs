@@ -1,5 +1,7 @@
 //! Writes an audit as a JSON document.
 //!
+//! The input is an [`Audit`] and the *records* that it was made from, which are the JSON reports on verified archives.
+//!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schema.
 
 use schemars::JsonSchema;
@@ -58,7 +60,9 @@ impl<'a> AuditDocument<'a> {
 #[derive(Debug)]
 struct Archives<'a> {
     records: &'a [ArchiveRecord],
+    /// The full records, if `records` holds only their summaries.
     packed: Option<&'a PackedRecords>,
+    /// Whether to write the lists of a registry's blobs.
     has_blobs: bool,
 }
 
@@ -80,7 +84,8 @@ impl Serialize for Archives<'_> {
 
 /// Builds the JSON document for an `audit` of `records`.
 ///
-/// `has_blobs` includes the lists of blobs. They take megabytes, and only another audit needs them.
+/// If `has_blobs` is set, the document lists the blobs (layers and other files) of each registry. These lists take
+/// megabytes, and only another audit needs them.
 pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_blobs: bool) -> AuditDocument<'a> {
     let unverified = |state| {
         let records = records.iter().filter(move |record| record.unverified == Some(state));

@@ -1,4 +1,6 @@
 //! Writes an audit as text: the verdict, the parts and findings of each cluster, and the restore steps.
+//!
+//! A *set* has one archive for each *part* of a cluster, such as Swarm. A *record* is the JSON report on an archive.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,7 +14,7 @@ use crate::assessment::{Audit, BackupSet, Part, PartStatus, Readiness};
 use crate::record::AuditedArchive as _;
 use crate::render::RestoreStep;
 
-/// The maximum number of failed, and of missing, archives that the report names.
+/// The report names at most this many archives whose verification crashed, and as many that have no result yet.
 const MAX_UNVERIFIED: usize = 20;
 
 /// The `why` and `fix` texts that the report has already printed. Clusters often share them, so each is printed once.
@@ -126,22 +128,22 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     format!("{} {clusters}: {counts}{reason}", styled(audit.verdict))
 }
 
-/// Explains why the audit is undecided, for example because an archive has no result yet. Returns `None` if the audit
-/// is decided, or if the worst verdict of its clusters already explains it.
+/// Explains an undecided audit whose cause lies outside its clusters, such as an archive that has no result yet.
+/// Returns `None` in all other cases.
 fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
     let worst = audit.sets.iter().map(|set| set.verdict).max()?;
     if audit.verdict != Readiness::Undecided || worst == Readiness::Undecided {
         return None;
     }
     let in_state = |state| records.iter().filter(move |record| record.unverified == Some(state)).count();
-    let counts = [
-        (in_state(Unverified::Missing), "archive has no result yet", "archives have no result yet"),
-        (in_state(Unverified::Failed), "archive could not be verified", "archives could not be verified"),
-        (audit.unread.len(), "file or folder could not be read", "files or folders could not be read"),
-        (audit.unidentified.len(), "archive could not be recognised", "archives could not be recognised"),
+    let describe = |count: usize, singular, plural| (count > 0).then(|| counted_as(count, singular, plural));
+    let reasons = [
+        describe(in_state(Unverified::Missing), "archive has no result yet", "archives have no result yet"),
+        describe(in_state(Unverified::Failed), "archive could not be verified", "archives could not be verified"),
+        describe(audit.unread.len(), "file or folder could not be read", "files or folders could not be read"),
+        describe(audit.unidentified.len(), "archive could not be recognised", "archives could not be recognised"),
     ];
-    let (count, singular, plural) = counts.into_iter().find(|(count, ..)| *count > 0)?;
-    Some(counted_as(count, singular, plural))
+    reasons.into_iter().flatten().next()
 }
 
 /// Writes a line for each archive, including those that belong to no set.
@@ -256,6 +258,7 @@ pub fn write_restore_step(out: &mut dyn TextWriter, number: usize, step: &Restor
     if let Some(warning) = &step.warning {
         out.prose(&format!("      {YELLOW}warning{YELLOW:#} "), &escaped_message(warning))?;
     }
+    // In a step without a command, the needs are a checklist, so they are written as bullet points.
     let label = if step.command.is_none() { "-" } else { "needs" };
     for need in &step.needs {
         out.prose(&format!("      {DIMMED}{label}{DIMMED:#} "), &escaped_message(need))?;
@@ -292,8 +295,8 @@ fn write_part(out: &mut dyn TextWriter, part: &Part, records: &[ArchiveRecord]) 
             Some(time) => time.strftime(TIME_FORMAT).to_string(),
             None => "time unknown".to_owned(),
         };
-        let origin = if record.stated_time().is_none() { " (time of the file)" } else { "" };
-        write!(out, " {taken}{origin}  {}", escaped(record.source.as_bytes()))?;
+        let time_note = if record.stated_time().is_none() { " (time of the file)" } else { "" };
+        write!(out, " {taken}{time_note}  {}", escaped(record.source.as_bytes()))?;
         if let Some(version) = record.version() {
             write!(out, ", version {}", escaped_message(version))?;
         }

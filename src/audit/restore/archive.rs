@@ -1,4 +1,7 @@
 //! Builds the shell commands that decrypt, decompress and unpack an archive.
+//!
+//! A *layer* is one level of compression or encryption around the tar. Docker's *data root* is the directory in which
+//! it keeps its state, usually `/var/lib/docker`.
 
 use std::fmt;
 
@@ -45,8 +48,10 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     }
 }
 
-/// Returns whether gpg 2.2 cannot decrypt a layer correctly. It does not support SEIPD v2 packets. It also drops every
-/// carriage return from content marked as text, and UCP marked its backups that way before 2020.
+/// Returns whether gpg 2.2 cannot decrypt a layer correctly. That has two possible reasons:
+///
+/// - The layer uses SEIPD v2, the encrypted packet of RFC 9580, which gpg does not support.
+/// - The content is marked as text (mode `t`), as in UCP backups before 2020. gpg then drops every carriage return.
 fn is_unsupported_by_gpg(layer: &Layer) -> bool {
     let has = |name: &str, value: &str| layer.details.get(name).is_some_and(|known| known == value);
     has("packet", "SEIPD v2") || has("mode", "t")
@@ -56,7 +61,8 @@ fn is_unsupported_by_gpg(layer: &Layer) -> bool {
 fn decoder(layer: &Layer) -> Option<&'static str> {
     let is_unprotected = layer.details.get("packet").is_some_and(|packet| packet == "SED");
     let command = match &*layer.format {
-        // A SED packet has no integrity protection. Without `--ignore-mdc-error`, gpg decrypts it but then fails.
+        // SED is the oldest encrypted packet, and has no integrity protection. gpg reports that as an error, unless it
+        // is given `--ignore-mdc-error`.
         "openpgp" if is_unprotected && layer.details.contains_key("s2k") => {
             "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --ignore-mdc-error --decrypt"
         }
@@ -94,7 +100,7 @@ impl RestorePath {
     }
 
     /// Returns this path with `suffix` appended. No slash is inserted.
-    pub(super) fn with(&self, suffix: &str) -> Self {
+    pub(super) fn with_suffix(&self, suffix: &str) -> Self {
         Self { path: format!("{}{suffix}", self.path), ..self.clone() }
     }
 
@@ -127,11 +133,11 @@ pub(super) fn unpack_all(archive: &ArchiveRecord, directory: &RestorePath) -> [S
 /// Returns the commands that move the directory `member` of an archive to `target`, which must not exist. The rest of
 /// the archive is discarded, so it cannot overwrite anything.
 pub(super) fn unpack_member(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> Vec<String> {
-    let staging = target.with(".new");
+    let staging = target.with_suffix(".new");
     let mut commands = target.setup_commands();
     commands.push(format!("if test -e {target}; then echo {target} exists already >&2; exit 1; fi"));
     commands.extend(unpack_all(archive, &staging));
-    commands.push(format!("mv -T {} {target}", staging.with(&format!("/{member}"))));
+    commands.push(format!("mv -T {} {target}", staging.with_suffix(&format!("/{member}"))));
     commands.push(format!("rm -rf {staging}"));
     commands
 }

@@ -1,4 +1,7 @@
 //! Plans the restore of DTR or MSR 2: first the images, then the metadata.
+//!
+//! DTR (Docker Trusted Registry, later renamed MSR) runs on a cluster that UCP manages. Each of its servers is called a
+//! *replica*. The metadata is its database, which is backed up separately from the images.
 
 use veritar_core::{human_bytes, human_duration, shell_quoted};
 use veritar_verify::document::ArchiveRecord;
@@ -31,11 +34,11 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     let images = set.images.map(|images| match &storage {
         Storage::Replica(id) => {
             let volume = RestorePath::in_data_root(&format!("/volumes/dtr-registry-{id}"));
-            // If the archive has the whole volume, it is restored as a whole, so that its directories keep their
-            // owners.
+            // A Docker volume keeps its content in `_data`. If the archive has the whole volume, it is restored as a
+            // whole, so that its directories keep their owners.
             match storage_member(images).strip_suffix("/_data/docker") {
                 Some(member) => unpack_images(images, member, &volume),
-                None => unpack_images(images, storage_member(images), &volume.with("/_data/docker")),
+                None => unpack_images(images, storage_member(images), &volume.with_suffix("/_data/docker")),
             }
         }
         Storage::Nfs => {
@@ -53,6 +56,7 @@ pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
 /// Returns the quoted name of the DTR image. Its repository has changed twice over the releases.
 fn image(dtr: &ArchiveRecord) -> String {
     let version = dtr.version();
+    // The patterns match the major and minor version: up to 2.7, then 2.8 and 2.9, then all later ones.
     let repository = match release(version) {
         (..=2, ..=7) => "docker/dtr",
         (..=2, 8 | 9) => "mirantis/dtr",
@@ -129,8 +133,8 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
         set.ucp_url()
     );
 
-    // `PlannedRestoreStep::script` later wraps these commands in one block. Bash reads the whole block before `read`
-    // prompts, so pasted lines are not taken as answers.
+    // A user may paste these commands into a terminal. `read` does not take the following lines as its answer, because
+    // `PlannedRestoreStep::script` wraps them in one block, which bash reads completely before it runs anything.
     let mut commands: Vec<String> = create_volume.map(str::to_owned).into_iter().collect();
     commands.extend(
         [

@@ -1,6 +1,9 @@
 //! Plans the restore of a cluster from a backup set, as steps with commands for a root shell. The steps follow the
 //! order of the vendors' manuals.
 //!
+//! A backup set has up to four archives: Swarm, its management layer UCP (later MKE), the metadata of the registry DTR
+//! (later MSR), and the images of that registry. Each is described by its *record*, the report on its verification.
+//!
 //! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. Each other
 //! module handles one product. File names and values from archives are always quoted in commands.
 
@@ -116,8 +119,8 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: RestoreSet<'_>) {
         // The first step that changes the machine already needs the old manager's address.
         if let Some(step) = steps.iter_mut().find(|step| !step.is_read_only) {
             let address = set.address().unwrap_or("which no archive states");
-            let add = format!("`ip addr add {address}/32 dev INTERFACE` gives it to another one");
-            step.needs.insert(0, format!("a machine with the address of the old manager, {address}: {add}"));
+            let hint = format!("`ip addr add {address}/32 dev INTERFACE` gives it to another one");
+            step.needs.insert(0, format!("a machine with the address of the old manager, {address}: {hint}"));
         }
         steps.push(join_nodes());
     }
@@ -245,10 +248,11 @@ impl<'a> RestoreSet<'a> {
         // A Swarm backup lacks only the unlock key, and the Swarm steps already ask for that.
         let may_lack_data =
             |archive: &&ArchiveRecord| archive.part() != Some(PartKind::Swarm) && !registry::is_plain(archive);
+        // `coverage` lists the kinds of data of a product, and says for each whether the archive contains it.
         let others = self.archives().filter(may_lack_data);
         for line in others.flat_map(|archive| &archive.coverage).filter(|line| line.status == "absent-by-design") {
-            let other = line.covered_by.as_deref().and_then(PartKind::of_file_name);
-            let source = match (other, &line.note) {
+            let covering_part = line.covered_by.as_deref().and_then(PartKind::of_file_name);
+            let source = match (covering_part, &line.note) {
                 (Some(kind), _) if self.has(kind) => continue,
                 (Some(kind), _) => format!("in a backup of {}, which is not in this set", kind.title()),
                 (None, Some(note)) => note.clone(),

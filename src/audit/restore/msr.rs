@@ -1,4 +1,7 @@
 //! Plans the restore of MSR 3, which runs in a Kubernetes cluster.
+//!
+//! MSR (Mirantis Secure Registry) is the later name of Docker Trusted Registry (DTR), so `set.dtr` is the backup of its
+//! database.
 
 use veritar_verify::document::ArchiveRecord;
 

@@ -1,4 +1,7 @@
 //! Plans the restore of a registry without DTR metadata, such as Docker's own registry.
+//!
+//! DTR (Docker Trusted Registry) needs a database, its metadata, besides the images. A *plain* registry needs only the
+//! images.
 
 use veritar_core::base_name_str;
 use veritar_verify::document::ArchiveRecord;
@@ -11,8 +14,8 @@ use crate::registries::belongs_to_dtr;
 
 /// Returns whether the archive holds images that a registry can serve without DTR.
 ///
-/// A missing metadata backup does not prove this. The archive must also not come from a DTR replica or storage
-/// directory, and its blobs must not be named by ID, as DTR names them.
+/// The backup of the metadata may simply be missing, so the archive itself is examined. It needs DTR if it comes from a
+/// DTR server, or if it names its layers by ID instead of by digest.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
     let has_ids = archive.rules.iter().any(|rules| rules.id == "dtr-images-id");
     archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !has_ids
@@ -20,7 +23,7 @@ pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
 
 pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let storage = storage(images);
-    let mut steps = vec![dtr::unpack_images(images, dtr::storage_member(images), &storage.with("/docker"))];
+    let mut steps = vec![dtr::unpack_images(images, dtr::storage_member(images), &storage.with_suffix("/docker"))];
     if is_plain(images) {
         steps.push(check(&storage));
     }
@@ -29,13 +32,16 @@ pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
 
 /// Returns the directory that the images were backed up from.
 fn storage(images: &ArchiveRecord) -> RestorePath {
-    // A new Kubernetes volume claim gets a different directory, so the user has to supply it.
+    // The images come from a PersistentVolumeClaim of Kubernetes. A new claim gets a different directory, so the user
+    // has to supply it.
     if images.recorded("claim").is_some() {
         return RestorePath::at("IMAGE_VOLUME");
     }
 
+    // A Docker volume keeps its content in `VOLUME/_data`.
     let volume = dtr::storage_member(images).strip_suffix("/_data/docker").map(base_name_str);
-    // A recorded path with backslashes has been escaped for display, and cannot be used in a command.
+    // `veritar backup` records the directory for display. Backslashes show that it was escaped, so it is not the real
+    // path.
     let directory = images.recorded("directory").filter(|path| path.starts_with('/') && !path.contains('\\'));
     match (volume, directory) {
         (Some(volume), _) => RestorePath::in_data_root(&format!("/volumes/{volume}/_data")),
@@ -47,7 +53,7 @@ fn storage(images: &ArchiveRecord) -> RestorePath {
 /// directory.
 fn check(storage: &RestorePath) -> PlannedRestoreStep {
     let mut commands = storage.setup_commands();
-    commands.push(format!("cd {}", storage.with("/docker/registry/v2/repositories")));
+    commands.push(format!("cd {}", storage.with_suffix("/docker/registry/v2/repositories")));
     commands.push(
         r#"find * -path '*/_manifests/tags' -prune -printf '%h\n' | while read -r folder; do
   name=${folder%/_manifests}

@@ -1,11 +1,14 @@
-//! Plans the restore of MKE 4 and MSR 4, the successors of UCP and DTR. Each needs only its own backup.
+//! Plans the restore of MKE 4 and MSR 4. Each needs only its own backup.
+//!
+//! MKE 4 (Mirantis Kubernetes Engine) succeeds the cluster manager UCP, and MSR 4 (Mirantis Secure Registry) succeeds
+//! the registry DTR. MSR 4 runs either with Docker Compose or on Kubernetes, where the tool Velero backs it up.
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use super::{PlannedRestoreStep, archive, download};
 
-// These are the identifiers of the rule sets for the two products.
+// These are the identifiers of the rule sets that recognise the backups of the two products.
 const MKE: &str = "mke-4";
 const MSR: &str = "msr-4";
 const MSR_ON_KUBERNETES: &str = "msr-4-velero";
@@ -80,6 +83,7 @@ fn velero_name(record: &ArchiveRecord) -> &str {
 /// loading the dump into it would mix the two states.
 fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     let mut unpack = archive::unpack_all(record, &archive::RestorePath::at("/data.new")).to_vec();
+    // The data directory can be anywhere in the archive. It is the one that contains `secret/keys/secretkey`.
     unpack.push("data=$(find /data.new -path '*/secret/keys/secretkey' -printf '%h\\n')".to_owned());
     unpack.push(r#"mv -T "${data%/secret/keys}" /data"#.to_owned());
     let mut steps = vec![

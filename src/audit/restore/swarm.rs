@@ -1,10 +1,15 @@
 //! Plans the restore of a Swarm, as `docs/restore.md` describes it.
+//!
+//! The backup is a copy of the directory `swarm` in Docker's *data root*, which is usually `/var/lib/docker`. Values
+//! such as the manager's address were *captured* from the archive during its verification.
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use super::PlannedRestoreStep;
 use super::archive::{self, FIND_ROOT, RestorePath};
+
+const DEFAULT_LISTEN_ADDRESS: &str = "0.0.0.0:2377";
 
 /// Returns the directory in which a node keeps its Swarm state.
 fn directory() -> RestorePath {
@@ -18,7 +23,7 @@ pub(super) fn is_locked(archive: &ArchiveRecord) -> bool {
 }
 
 /// Wraps a `command` that prints secrets, so that its output goes to a private file in the home directory instead of
-/// into logs. An existing file is kept as a numbered backup, because old backups need the old keys.
+/// into logs. An existing file is kept as a numbered backup, because it may hold the key of an older backup.
 pub(super) fn keep_private(command: &str, file: &str) -> String {
     format!("{command} | install --backup=numbered -m 600 /dev/stdin ~/{file}\necho 'written to' ~/{file}")
 }
@@ -44,12 +49,12 @@ fn directory_in_archive(archive: &ArchiveRecord) -> &str {
 /// unpacked one. The replaced directory is kept as `swarm.old`.
 fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let directory = directory();
-    let old = directory.with(".old");
-    let new = directory.with(".new");
-    let unpacked = new.with(&format!("/{}", directory_in_archive(archive)));
+    let old = directory.with_suffix(".old");
+    let new = directory.with_suffix(".new");
+    let unpacked = new.with_suffix(&format!("/{}", directory_in_archive(archive)));
 
-    // Every command that can fail runs before Docker is stopped and the old directory is moved. Docker is started
-    // first, because an earlier attempt may have stopped it.
+    // The archive is unpacked before Docker is stopped, so a failure leaves the old directory in use. Docker must run
+    // to report its data root, and an earlier attempt may have stopped it, so it is started first.
     let mut commands = vec!["systemctl start docker".to_owned()];
     commands.extend(directory.setup_commands());
     commands.extend(archive::unpack_all(archive, &new));
@@ -76,23 +81,26 @@ fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     }
 }
 
+/// Returns the step that makes a new cluster from the unpacked directory.
 fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let mut init = "docker swarm init --force-new-cluster".to_owned();
-    for (option, name, default) in [("--advertise-addr", "address", ""), ("--listen-addr", "listen", "0.0.0.0:2377")] {
-        if let Some(value) = archive.captured(name).filter(|value| *value != default) {
-            init += &format!(" {option} {}", shell_quoted(value));
-        }
+    if let Some(address) = archive.captured("address").filter(|address| !address.is_empty()) {
+        init += &format!(" --advertise-addr {}", shell_quoted(address));
+    }
+    if let Some(address) = archive.captured("listen").filter(|address| *address != DEFAULT_LISTEN_ADDRESS) {
+        init += &format!(" --listen-addr {}", shell_quoted(address));
     }
     // The output is discarded because it contains a join token.
     init += " > /dev/null";
 
     let mut commands = vec!["systemctl start docker".to_owned()];
     commands.extend(FIND_ROOT.map(str::to_owned));
-    // Without the backup in its data-root, `swarm init` would create a new, empty cluster.
+    // Without the backup in its data root, `swarm init` would create a new, empty cluster. A remaining `swarm.new`
+    // shows that the unpacking did not finish.
     commands.push(format!(
         "if test -e {} || ! test -e {}; then echo \"the Swarm backup is not unpacked in $root\" >&2; exit 1; fi",
-        directory().with(".new"),
-        directory().with("/certificates/swarm-node.key"),
+        directory().with_suffix(".new"),
+        directory().with_suffix("/certificates/swarm-node.key"),
     ));
 
     let node = archive.captured("node");
@@ -123,7 +131,8 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
 
 /// Returns the last step of the whole restore, which removes the old Swarm directory and turns autolock back on.
 pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
-    let (old, locked_key) = (directory().with(".old"), directory().with("/certificates/swarm-node.key.locked"));
+    let (old, locked_key) =
+        (directory().with_suffix(".old"), directory().with_suffix("/certificates/swarm-node.key.locked"));
     let mut commands = directory().setup_commands();
     commands.push(format!("rm -rf {old} {old}.~* {locked_key}"));
     if is_locked(archive) {

@@ -1,4 +1,6 @@
 //! Plans the restore of UCP or MKE, which uses the `restore` command of the product's image.
+//!
+//! UCP (Universal Control Plane) is the management layer of Docker Enterprise. It was later renamed MKE.
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
@@ -11,6 +13,7 @@ const RUN: &str = "--name ucp --security-opt label=disable -v /var/run/docker.so
 
 pub(super) fn steps(ucp: &ArchiveRecord, set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
     let version = ucp.version();
+    // The image moved to the repository of Mirantis with version 3.3.
     let repository = if release(version) <= (3, 2) { "docker/ucp" } else { "mirantis/ucp" };
     let image = shell_quoted(&format!("{repository}:{}", version.unwrap_or("UCP_VERSION")));
     let mut steps = Vec::new();

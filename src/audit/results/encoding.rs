@@ -1,8 +1,10 @@
-//! Writes settings and digests as the text that stored results are identified by.
+//! Encodes the options of a run, and facts about an archive, as text. An audit stores a hash of this text with each
+//! result, and reuses the result only while the hash stays the same.
 //!
-//! Any change to this text invalidates all stored results. It looks like `Debug` output because earlier releases hashed
-//! that, but the names are spelled out here, so that fields and variants can be renamed. Structs are destructured
-//! without `..`, so that a new field does not compile until it is added here or deliberately left out.
+//! Any change to the text therefore invalidates all stored results. It looks like `Debug` output, because that is what
+//! earlier releases hashed. The names in it are string literals, so renaming a field or variant does not change it.
+//!
+//! Structs are destructured without `..`, so that a new field does not compile until it is handled here.
 
 use std::fmt::Display;
 
@@ -13,7 +15,7 @@ use veritar_verify::{
     HashAlgorithms, PathFilter, ReadOptions, RecordedDigest, RuleSelection, TrustPolicy, VerifyOptions,
 };
 
-/// The progress has no effect on a verdict, so this constant text always stands in for it.
+/// The text for [`ReadOptions::progress`]. It is constant, because the progress display has no effect on a verdict.
 const NO_PROGRESS: &str = "Progress { archive: OnceLock(<uninit>), total_bytes: OnceLock(<uninit>), members: 0, \
     is_walking: false, is_watched: false, member: Mutex { data: [], poisoned: false, .. } }";
 
@@ -49,7 +51,8 @@ pub(super) fn checksum_record(digests: &[RecordedDigest], unreadable_reason: Opt
 }
 
 fn read_options(options: &ReadOptions) -> String {
-    // The threads and the progress have no effect on the verdict, and the time differs from run to run.
+    // `threads` and `progress` have no effect on the verdict, and `now` differs from run to run. The text has fixed
+    // values for these three.
     let ReadOptions {
         limits,
         trust,

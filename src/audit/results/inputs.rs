@@ -1,7 +1,7 @@
 //! Computes the two digests that decide whether a stored result is still valid.
 //!
 //! The *version* covers the archive and its sidecar files, and the *settings* cover the options of the run. A result is
-//! reused only while both are unchanged.
+//! reused only while both are unchanged. Sidecar files are those that belong to an archive, such as its checksum file.
 
 use std::io;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ pub struct ReadSettings<'a> {
     pub exclude: &'a [String],
     /// The files that hold passphrases.
     pub passphrase_files: &'a [PathBuf],
-    /// The files that hold the unlock keys of swarms.
+    /// The files that hold the keys with which locked Swarm backups are opened.
     pub unlock_key_files: &'a [PathBuf],
     /// The files that hold OpenPGP secret keys.
     pub secret_key_files: &'a [PathBuf],
@@ -105,8 +105,8 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
         ("unlock keys", reading.unlock_key_files),
         ("secret keys", reading.secret_key_files),
     ] {
-        // The files of a job are copies that are rewritten whenever a container starts, so their times mean nothing.
-        // The name identifies such a copy instead, because a changed original is copied under a new name.
+        // The secret files in `JOB_FILES` are written anew whenever a container starts, so their times mean nothing.
+        // Their names are used instead, because a job gives a secret a new name when its content changes.
         let version = |path: &PathBuf| {
             if path.starts_with(JOB_FILES) { path.to_string_lossy().into_owned() } else { file_version(path) }
         };

@@ -8,6 +8,9 @@
 //! because memory ran out.
 //!
 //! An entry without a report also serves as a *claim*: it tells the other runs that the archive is being verified.
+//!
+//! Runs on several machines can share an audit. Each verifies its own *partition* of the archives first, and then helps
+//! with the others. A final run merges the results (see [`Role`]).
 
 mod encoding;
 mod inputs;
@@ -36,8 +39,9 @@ pub use partition::Partition;
 /// After this time, an archive is verified again, because storage can decay and certificates expire.
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(7 * 24);
 
-/// The runs that share an audit are assumed to finish within this time. An archive that failed is normally verified
-/// again, but these runs reuse a failure that is younger than this. Otherwise each of them would read the archive.
+/// The runs that share an audit are assumed to finish within this time, so a younger entry belongs to the same audit.
+/// A failed archive is normally verified again. Within one audit, its result is reused instead, because otherwise every
+/// run would read that archive.
 const MAX_RUN: SignedDuration = SignedDuration::from_hours(12);
 
 /// An archive is given up after its verification has crashed this many times. The first crash may have been caused by
@@ -152,21 +156,21 @@ impl Results {
         })
     }
 
-    /// Decides whether this run should verify an archive now and, if so, claims it. `is_alone` says that the run is
+    /// Decides whether this run should verify an archive now and, if so, claims it. `is_idle` says that the run is
     /// verifying no other archive at the moment.
-    pub fn start(&self, archive: &ArchivePath, is_alone: bool) -> Start {
-        self.try_start(archive, is_alone).unwrap_or_else(|error| {
-            self.fail(error);
+    pub fn start(&self, archive: &ArchivePath, is_idle: bool) -> Start {
+        self.try_start(archive, is_idle).unwrap_or_else(|error| {
+            self.remember_error(error);
             Start::Now
         })
     }
 
-    fn try_start(&self, archive: &ArchivePath, is_alone: bool) -> io::Result<Start> {
-        // A pipe has no version, and no result.
+    fn try_start(&self, archive: &ArchivePath, is_idle: bool) -> io::Result<Start> {
+        // Without a version, as for a pipe, a result could never be matched to the archive again, so none is stored.
         let Ok(version) = self.version(archive) else { return Ok(Start::Now) };
         let stored = match self.storage.presence(&entry_name(archive))? {
-            // Another run has just claimed the archive, so its entry need not be read. That run lists the archives
-            // again before it ends, so it will notice if the archive has been replaced since.
+            // The entry appeared during this run, so another run has claimed the archive. If the archive has been
+            // replaced since, that run will notice, because it lists all archives again before it ends.
             Presence::New if self.partition().is_some() => return Ok(Start::Elsewhere),
             Presence::Missing => Stored::Nothing,
             Presence::New | Presence::Unknown => self.stored(archive, &version)?,
@@ -186,7 +190,7 @@ impl Results {
                 if self.is_claimed_by_other_run(&entry) {
                     return Ok(Start::Elsewhere);
                 }
-                if !is_alone {
+                if !is_idle {
                     return Ok(Start::Later(entry.attempts));
                 }
                 attempts = entry.attempts;
@@ -212,6 +216,7 @@ impl Results {
         let bytes = serde_json::to_vec(&entry)?;
         if has_no_entry {
             let has_claimed = self.storage.create(&entry_name(archive), &bytes)?;
+            // A run without a partition has no other run to rely on, so it verifies the archive even if it lost.
             if !has_claimed && self.partition().is_some() {
                 return Ok(Start::Elsewhere);
             }
@@ -248,7 +253,7 @@ impl Results {
             .map_err(Into::into)
             .and_then(|bytes| self.storage.replace(&entry_name(archive), &bytes));
         if let Err(error) = written {
-            self.fail(error);
+            self.remember_error(error);
         }
     }
 
@@ -258,7 +263,7 @@ impl Results {
         self.storage.refresh();
     }
 
-    /// Returns the cache of checksum lists that the versions of archives depend on.
+    /// Returns the cache of checksum lists, such as `SHA256SUMS`. An archive's lines in them are part of its version.
     pub fn checksums(&self) -> Arc<FolderChecksums> {
         Arc::clone(&self.checksums)
     }
@@ -305,7 +310,10 @@ impl Results {
 
     /// Returns whether an entry is final, so that its archive need not be verified again now.
     fn is_settled(&self, entry: &ResultEntry) -> bool {
-        let Some(archive) = &entry.archive else { return entry.attempts >= MAX_ATTEMPTS };
+        let Some(archive) = &entry.archive else {
+            // The verification never finished. That is final once the archive has been given up.
+            return entry.attempts >= MAX_ATTEMPTS;
+        };
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
         // A recent result of a shared audit is reused even if it would otherwise be verified again.
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
@@ -323,7 +331,9 @@ impl Results {
     /// partition must be left over from a crash.
     fn is_claimed_by_other_run(&self, entry: &ResultEntry) -> bool {
         let (Some(own_partition), Some(other)) = (self.partition(), entry.partition) else { return false };
-        other != own_partition.index && other < own_partition.count && entry.age() < MAX_RUN
+        // An index beyond the count is left over from an earlier audit with more partitions.
+        let is_other_partition = other != own_partition.index && other < own_partition.count;
+        is_other_partition && entry.age() < MAX_RUN
     }
 
     fn partition(&self) -> Option<Partition> {
@@ -333,6 +343,7 @@ impl Results {
         }
     }
 
+    /// Reads the entry for an archive, and checks whether it applies to this `version` and to this run's settings.
     fn stored(&self, archive: &ArchivePath, version: &str) -> io::Result<Stored> {
         let Some(bytes) = self.storage.read(&entry_name(archive))? else { return Ok(Stored::Nothing) };
         Ok(match serde_json::from_slice::<ResultEntry>(&bytes) {
@@ -370,7 +381,7 @@ impl Results {
         self.started.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn fail(&self, error: io::Error) {
+    fn remember_error(&self, error: io::Error) {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
     }
 
@@ -392,7 +403,8 @@ impl ResultEntry {
         Timestamp::now().duration_since(self.time).abs()
     }
 
-    /// Returns the report on `archive`, or `None` if its verification may still finish.
+    /// Returns the report on `archive`, or `None` if its verification may still finish. For an archive that was given
+    /// up, the report says so.
     fn into_report(self, archive: &ArchivePath) -> Option<ArchiveRecord> {
         let Some(report) = self.archive else {
             if self.attempts < MAX_ATTEMPTS {

@@ -14,8 +14,8 @@ pub struct Partition {
 /// Opening an archive takes about as long as reading this many bytes.
 const BYTES_TO_OPEN: u64 = 1 << 20;
 
-/// The length of a Swarm node ID. Such an ID is accepted as the index 0, because Swarm passes it to the first task of a
-/// job in place of that task's number.
+/// The length of a Swarm node ID. In a Swarm job, each run gets its index from the template `{{.Task.Slot}}`. For the
+/// first run, Swarm fills in the node ID instead of 0, so such an ID is accepted as the index 0.
 const NODE_ID_CHARACTERS: usize = 25;
 
 /// The maximum number of runs. No real cluster has this many machines.
@@ -42,8 +42,8 @@ impl Partition {
     /// Returns the order in which this run reads `archives`, each of which is given with its size.
     ///
     /// The run reads its own share first, largest archive first. It then helps with the other shares, beginning with
-    /// the share of the next run. It reads those in the opposite order, smallest archive first, so that it meets their
-    /// owner as late as possible. Every run goes through all archives, so none ends before all work is done.
+    /// the share of the next run. It reads those in the opposite order, smallest archive first, because their owners
+    /// work from the other end. Every run goes through all archives, so the work gets done even if other runs fail.
     pub fn order<P: Ord>(self, mut archives: Vec<(u64, P)>) -> Vec<P> {
         archives.sort_unstable_by(|(bytes, path), (other_bytes, other)| {
             other_bytes.cmp(bytes).then_with(|| path.cmp(other))

@@ -1,4 +1,6 @@
 //! Reads and writes the result files of an audit, in a directory or an object store.
+//!
+//! Each archive has one result file. Requests to an object store are slow, so its list of files is cached.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,7 +20,7 @@ const MAX_BYTES: u64 = 256 << 20;
 
 /// A listing of an object store is reused for at least this long.
 const MIN_LIST_AGE: Duration = Duration::from_secs(1);
-/// A listing is also reused for this multiple of the time that it took, which limits the time spent on listing.
+/// A slow listing is reused for this multiple of the time that it took, so one that took 3 seconds lasts a minute.
 const LIST_REUSE_FACTOR: u32 = 20;
 
 /// The bit of a directory's mode that lets all users create files in it.
@@ -27,8 +29,10 @@ const WRITABLE_BY_ALL: u32 = 0o002;
 /// A set of named files that several machines may read and write at once. Each file is written atomically.
 pub(super) struct ResultStorage {
     files: Box<dyn Files>,
-    /// The cached listing, which only an object store has. On a disk, opening a file is as fast as consulting a
-    /// listing, and the listing of a network disk may be stale.
+    /// The cache for the listing of an object store. The inner value is `None` until the store has been listed.
+    ///
+    /// A directory has no cache, because opening a file is just as fast, and the listing of a network disk may be
+    /// stale.
     listing: Option<Mutex<Option<Listing>>>,
 }
 
@@ -51,7 +55,7 @@ pub(super) enum Presence {
     Missing,
     /// The file has appeared since [`ResultStorage::refresh`].
     New,
-    /// The file has to be read to learn more.
+    /// The file was already in the first listing, or there is no listing. It has to be read to learn more.
     Unknown,
 }
 
@@ -108,7 +112,8 @@ impl ResultStorage {
 
     /// Fails if the current user cannot write to the directory. For an object store, only the first write reveals that.
     pub(super) fn check_writable(&self) -> Result<(), AuditError> {
-        if self.listing.is_some() {
+        let is_object_store = self.listing.is_some();
+        if is_object_store {
             return Ok(());
         }
         tempfile::tempfile_in(self.files.path()).map(drop).map_err(|error| {
@@ -159,7 +164,8 @@ impl ResultStorage {
         }
     }
 
-    /// Creates a file unless it exists, and returns whether this call created it. `bytes` must be unique to this run.
+    /// Creates a file unless it exists, and returns whether this call created it. No other run may write the same
+    /// `bytes`, because the content is used to recognise this run's own file.
     pub(super) fn create(&self, name: &str, bytes: &[u8]) -> io::Result<bool> {
         match self.files.write_new(name, bytes) {
             // On a network disk, a request whose reply was lost is repeated, and then finds the file that it has just
