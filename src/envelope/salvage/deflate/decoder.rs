@@ -15,7 +15,7 @@ use std::io;
 
 use veritar_core::{to_u64, to_usize};
 
-use super::codes::{DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY, find_block};
+use super::codes::{BlockCodes, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY, find_block};
 use super::doubt::{DOUBT, Doubt, GAP_MARGIN_BYTES, OddityCluster};
 
 /// How far a copy can reach back.
@@ -50,6 +50,7 @@ pub(super) enum DeflateEnd {
 }
 
 /// How the decoding of one block ended.
+#[derive(Clone, Copy)]
 enum BlockEnd {
     /// The block is valid, and another one follows.
     Block,
@@ -180,19 +181,24 @@ impl<'a> Decoder<'a> {
                 doubt: self.doubt,
             };
             self.block_flag = 0;
-            match self.block(None, sink)? {
+            match self.block(None, is_end, sink)? {
                 BlockEnd::Block => {}
                 BlockEnd::Stream if is_end(self) => {
                     self.pass_on(sink)?;
                     return Ok(DeflateEnd::Complete);
                 }
-                BlockEnd::Stream | BlockEnd::Damage => self.salvage_block(&saved, sink)?,
+                BlockEnd::Stream | BlockEnd::Damage => self.salvage_block(&saved, is_end, sink)?,
             }
         }
     }
 
     /// Decodes a damaged block again, this time skipping its errors, and moves on to the next block that can be found.
-    fn salvage_block(&mut self, saved: &SavedState<'a>, sink: OutputSink<'_>) -> io::Result<()> {
+    fn salvage_block(
+        &mut self,
+        saved: &SavedState<'a>,
+        is_end: fn(&Self) -> bool,
+        sink: OutputSink<'_>,
+    ) -> io::Result<()> {
         let failed_attempt_end = self.bits;
         self.first_damage.get_or_insert(saved.position);
         let input_end = saved.bits.end();
@@ -201,14 +207,11 @@ impl<'a> Decoder<'a> {
         let is_invalid = next_block < input_end || !failed_attempt_end.is_at_end();
         self.has_invalid_block |= is_invalid;
 
-        // The output of the first attempt is discarded, unless the sink has already received some of it.
-        let kept = usize::try_from(saved.position.saturating_sub(self.start)).unwrap_or(0);
-        if kept >= self.passed_on {
-            self.output.truncate(kept);
-            self.gap = saved.gap;
-            self.oddities = saved.oddities;
-            self.first_oddity = saved.first_oddity;
-        }
+        // The output of the first attempt is discarded. The sink has received none of it.
+        self.output.truncate(to_usize(saved.position.saturating_sub(self.start)));
+        self.gap = saved.gap;
+        self.oddities = saved.oddities;
+        self.first_oddity = saved.first_oddity;
         self.bits = saved.bits;
         self.doubt = saved.doubt;
 
@@ -221,7 +224,7 @@ impl<'a> Decoder<'a> {
                 self.block_flag = DOUBT;
             }
         }
-        self.block(Some(next_block), sink)?;
+        self.block(Some(next_block), is_end, sink)?;
 
         let position = self.position();
         if let Some(doubt) = &mut self.doubt {
@@ -235,7 +238,7 @@ impl<'a> Decoder<'a> {
 
     /// Decodes one block. Without `until`, it stops at the first error. Otherwise, it skips errors and continues up to
     /// that bit.
-    fn block(&mut self, until: Option<usize>, sink: OutputSink<'_>) -> io::Result<BlockEnd> {
+    fn block(&mut self, until: Option<usize>, is_end: fn(&Self) -> bool, sink: OutputSink<'_>) -> io::Result<BlockEnd> {
         let header_start = self.bits.position >> 3;
         let Some((block, is_last)) = DeflateBlock::read(&mut self.bits) else { return Ok(BlockEnd::Damage) };
         let end = if is_last { BlockEnd::Stream } else { BlockEnd::Block };
@@ -250,12 +253,50 @@ impl<'a> Decoder<'a> {
         if self.doubt.is_some_and(|doubt| doubt.is_damaged(header_start..self.bits.position >> 3)) {
             self.block_flag = DOUBT;
         }
-        loop {
-            if self.output.len() > MAX_HELD_BYTES {
-                self.pass_on(sink)?;
-            }
-            if until.is_some_and(|until| self.bits.position >= until) || self.bits.is_at_end() {
+
+        if let Some(result) = self.tokens(&codes, until, end) {
+            return Ok(result);
+        }
+
+        // The block is too large to hold, and output cannot be taken back from the sink. A damaged block will be
+        // decoded a second time, so the first attempt only passes output on after a trial has found the block valid.
+        if until.is_none() {
+            let mut trial = self.clone();
+            let is_valid = match trial.stream_tokens(&codes, None, end, &mut |_| Ok(()))? {
+                BlockEnd::Block => true,
+                BlockEnd::Stream => is_end(&trial),
+                BlockEnd::Damage => false,
+            };
+            if !is_valid {
+                self.bits = trial.bits;
                 return Ok(BlockEnd::Damage);
+            }
+        }
+        self.stream_tokens(&codes, until, end, sink)
+    }
+
+    /// Decodes the rest of a large block like [`Self::tokens`], and passes the output to the sink in pieces.
+    fn stream_tokens(
+        &mut self,
+        codes: &BlockCodes,
+        until: Option<usize>,
+        end: BlockEnd,
+        sink: OutputSink<'_>,
+    ) -> io::Result<BlockEnd> {
+        loop {
+            self.pass_on(sink)?;
+            if let Some(result) = self.tokens(codes, until, end) {
+                return Ok(result);
+            }
+        }
+    }
+
+    /// Decodes the tokens of a block, and returns `end` if the block ends properly. Returns `None` if it had to pause
+    /// because the output has grown beyond [`MAX_HELD_BYTES`]. See [`Self::block`] for `until`.
+    fn tokens(&mut self, codes: &BlockCodes, until: Option<usize>, end: BlockEnd) -> Option<BlockEnd> {
+        while self.output.len() <= MAX_HELD_BYTES {
+            if until.is_some_and(|until| self.bits.position >= until) || self.bits.is_at_end() {
+                return Some(BlockEnd::Damage);
             }
 
             // A token is invalid if its code is unknown, or if it is a copy that `add` rejects.
@@ -266,18 +307,19 @@ impl<'a> Decoder<'a> {
             match until {
                 // The first attempt stops at the end token or at the first error.
                 None => match valid_token {
-                    Some(DeflateToken::End) => return Ok(end),
+                    Some(DeflateToken::End) => return Some(end),
                     Some(_) => {}
-                    None => return Ok(BlockEnd::Damage),
+                    None => return Some(BlockEnd::Damage),
                 },
                 // Damaged bits can look like an end token, so the second attempt ignores one that comes too early.
                 Some(next_block) => match valid_token {
-                    Some(DeflateToken::End) if self.bits.position == next_block => return Ok(end),
+                    Some(DeflateToken::End) if self.bits.position == next_block => return Some(end),
                     Some(_) => {}
                     None => self.bits.skip(1),
                 },
             }
         }
+        None
     }
 
     /// Copies a stored block, and returns whether another header follows it.

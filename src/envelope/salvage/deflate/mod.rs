@@ -429,3 +429,6 @@ impl<'a> MarkResolver<'a> {
         self.content.add(&bytes, Condition::Unproved)
     }
 }
+
+#[cfg(test)]
+mod tests;
