@@ -335,13 +335,16 @@ impl<'a> Decoder<'a> {
         for (offset, byte) in (start..).zip(rest.iter().take(length)) {
             let position = self.position();
             let flag = self.doubt.as_mut().map_or(0, |doubt| doubt.token_flag(offset.saturating_mul(8), position));
-            self.output.push(u16::from(*byte) | flag);
+            self.output.push(u16::from(*byte) | self.block_flag | flag);
         }
         self.bits.skip(length.saturating_mul(8));
         self.insert_gap_if_reached();
 
         let mut lookahead = self.bits;
-        DeflateBlock::read(&mut lookahead).is_some()
+        let is_header_valid = DeflateBlock::read(&mut lookahead).is_some();
+        // If the input ends within the next header, that header is truncated, which casts no doubt on this block.
+        let is_header_truncated = !self.bits.is_at_end() && lookahead.position > lookahead.end();
+        is_header_valid || is_header_truncated
     }
 
     /// Adds the bytes of a token to the output. Returns `None` for a copy that reaches back too far.

@@ -42,3 +42,35 @@ fn a_large_block_is_delivered_once() {
         assert_eq!(content.condition(0..1), condition, "{name}");
     }
 }
+
+/// Six stored blocks with 1,000 letters each. With its header, each block takes 1,005 bytes.
+fn stored_blocks() -> Vec<u8> {
+    let block = |letter: u8| {
+        let is_last = letter == b'j';
+        [&[u8::from(is_last)][..], &1000_u16.to_le_bytes(), &(!1000_u16).to_le_bytes(), &[letter; 1000]].concat()
+    };
+    (b'e'..=b'j').flat_map(block).collect()
+}
+
+#[test]
+fn a_stored_block_of_the_wrong_length_is_suspect() {
+    let mut stream = stored_blocks();
+    // Nothing tells the decoder where in the second block these bytes were inserted. It expects the next header at a
+    // letter `f`, whose bits are an invalid block type.
+    stream.splice(1500..1500, [0xFF; 10]);
+    let content = salvage(&stream);
+
+    assert_eq!(content.bytes.len(), 6010);
+    assert_eq!(content.first_damage(0..6010), Some(1000..2010));
+    assert_eq!(content.condition(2010..6010), Condition::Unproved);
+}
+
+#[test]
+fn truncation_casts_no_doubt_on_stored_blocks() {
+    // The header of the third block is at 2010..2015.
+    for (length, content_bytes) in [(2000, 1990), (2010, 2000), (2011, 2000), (2014, 2000), (2020, 2005)] {
+        let content = salvage(&stored_blocks()[..length]);
+        assert_eq!(content.bytes.len(), content_bytes, "{length}");
+        assert_eq!(content.condition(0..content_bytes), Condition::Unproved, "{length}");
+    }
+}
