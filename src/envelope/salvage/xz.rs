@@ -11,6 +11,7 @@ use std::io;
 
 use memchr::memmem;
 use veritar_core::{Condition, bytes_at, le_u32, to_u64, to_usize};
+use veritar_io::leading_zeros;
 
 use super::effort::Effort;
 use super::lzip::{STEP_BYTES, lzma_setup_work, lzma_work};
@@ -91,8 +92,8 @@ impl Salvage for Xz {
 /// Checks whether the stream whose first block is at `start` is only an xz file stored inside the archive, and if so
 /// returns the offset where the search for blocks continues.
 ///
-/// A stream belongs to the layer itself if another stream or the end of the input follows its footer. The result for
-/// such a stream is `None`.
+/// A stream belongs to the layer itself if another stream or the end of the input follows its footer and padding.
+/// The result for such a stream is `None`.
 fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize> {
     let rest = input.get(start..)?;
     let mut ends = memmem::find_iter(rest, b"YZ").map(|magic| magic.saturating_add(2));
@@ -100,8 +101,17 @@ fn stored_file_end(input: &[u8], start: usize, effort: &Effort) -> Option<usize>
     effort.charge(to_u64(end.unwrap_or(rest.len())));
     let Some(end) = end else { return Some(start.saturating_add(1)) };
     let after = rest.get(end..)?;
-    let belongs_to_layer = after.is_empty() || after.starts_with(&MAGIC);
-    if belongs_to_layer { None } else { Some(start.saturating_add(end)) }
+    let zeros = leading_zeros(after);
+    effort.charge(to_u64(zeros));
+
+    let belongs_to_layer = match after.get(zeros..)? {
+        // A tar fills the last block of a member with zeros, and a truncated layer can end within those. Many zeros at
+        // the end of the input are therefore no evidence of padding.
+        [] => zeros <= MAX_PADDING_BYTES,
+        next => next.starts_with(&MAGIC),
+    };
+    // The format only allows padding in multiples of four bytes.
+    if belongs_to_layer && zeros.is_multiple_of(4) { None } else { Some(start.saturating_add(end)) }
 }
 
 /// Checks whether `input` ends at a place where a new stream can begin. If so, returns the offset from which the rest
@@ -194,4 +204,36 @@ fn decode_block(
     }
     content.account_up_to(end);
     Ok(end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The output of `printf a | xz --check=crc32`.
+    const STREAM: &[u8] = b"\xFD\x37\x7A\x58\x5A\x00\x00\x01\x69\x22\xDE\x36\x02\x00\x21\x01\x16\x00\x00\x00\
+        \x74\x2F\xE5\xA3\x01\x00\x00\x61\x00\x00\x00\x00\x43\xBE\xB7\xE8\x00\x01\x15\x01\
+        \xA9\x63\x34\x60\x90\x42\x99\x0D\x01\x00\x00\x00\x00\x01\x59\x5A";
+
+    /// Applies [`stored_file_end`] to a stream that is followed by this many `zeros`, and then by `next`.
+    fn end_before(zeros: usize, next: &[u8]) -> Option<usize> {
+        let input = [STREAM, &vec![0; zeros], next].concat();
+        stored_file_end(&input, HEADER_BYTES, &Effort::for_detection(&input))
+    }
+
+    #[test]
+    fn a_stream_with_padding_belongs_to_the_layer() {
+        for zeros in [0, 4, 48] {
+            assert_eq!(end_before(zeros, b""), None, "{zeros}");
+            assert_eq!(end_before(zeros, STREAM), None, "{zeros}");
+        }
+        assert_eq!(end_before(512, STREAM), None);
+    }
+
+    #[test]
+    fn a_stream_in_a_tar_is_skipped() {
+        assert_eq!(end_before(4, b"next-member.txt"), Some(STREAM.len()));
+        assert_eq!(end_before(3, b""), Some(STREAM.len()));
+        assert_eq!(end_before(400, b""), Some(STREAM.len()));
+    }
 }
