@@ -30,6 +30,10 @@ pub(super) const FAR: u16 = u16::MAX;
 const KEPT_BYTES: usize = 256 << 10;
 /// If the output grows beyond this size, it is passed to the sink without waiting for the end of the block.
 const MAX_HELD_BYTES: usize = 8 << 20;
+/// After damage, the decoder can run beyond the real end of a block, but it soon meets an error or an end token. The
+/// search for the next block therefore begins at most this many bits (1 MiB) before that failure. Anything earlier that
+/// looks like a block header is a coincidence, which occurs in large blocks and would cut off their intact part.
+const MAX_OVERRUN_BITS: usize = 8 << 20;
 
 /// A range of the output that is replaced by marks.
 #[derive(Debug, Clone, Copy)]
@@ -202,7 +206,9 @@ impl<'a> Decoder<'a> {
         let failed_attempt_end = self.bits;
         self.first_damage.get_or_insert(saved.position);
         let input_end = saved.bits.end();
-        let next_block = find_block(saved.bits.input, saved.bits.position.saturating_add(3)).unwrap_or(input_end);
+        let after_block_type = saved.bits.position.saturating_add(3);
+        let search_start = after_block_type.max(failed_attempt_end.position.saturating_sub(MAX_OVERRUN_BITS));
+        let next_block = find_block(saved.bits.input, search_start).unwrap_or(input_end);
         // A block that merely runs into the end of the input is truncated, not invalid.
         let is_invalid = next_block < input_end || !failed_attempt_end.is_at_end();
         self.has_invalid_block |= is_invalid;

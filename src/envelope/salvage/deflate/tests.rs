@@ -43,6 +43,19 @@ fn a_large_block_is_delivered_once() {
     }
 }
 
+#[test]
+fn a_false_header_does_not_cut_a_large_block_short() {
+    // A header for the fixed codes and five 9-bit codes of the literal 255 fill six bytes. Each of the bytes 1, 2 and
+    // 0xFD is then the code of one literal, although these bytes also look like a series of stored blocks.
+    let start = [0xFB, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF];
+    let false_block = [&[1, 2, 2, 0xFD, 0xFD][..], &[2; 0x202]].concat();
+    let literals = [false_block.repeat(6), vec![2; 1_100_000]].concat();
+    let stream = [&start[..], &literals].concat();
+    assert!(codes::find_block(&stream, 3).is_some());
+
+    assert_eq!(salvage(&stream).bytes.len(), 5 + literals.len());
+}
+
 /// Six stored blocks with 1,000 letters each. With its header, each block takes 1,005 bytes.
 fn stored_blocks() -> Vec<u8> {
     let block = |letter: u8| {
