@@ -119,7 +119,7 @@ pub fn human_bytes(bytes: u64) -> String {
         unit = Some(name);
     }
     match unit {
-        None => format!("{bytes} bytes"),
+        None => counted(bytes, "byte"),
         Some(unit) => format!("{value}.{} {unit}", remainder * 10 / 1024),
     }
 }
@@ -302,6 +302,11 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_byte_is_singular() {
+        assert_eq!([0, 1, 2, 1024].map(human_bytes), ["0 bytes", "1 byte", "2 bytes", "1.0 KiB"]);
+    }
 
     #[test]
     fn durations_have_units() {
