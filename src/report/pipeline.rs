@@ -8,6 +8,7 @@ use std::path::{Component, Path};
 use jiff::Timestamp;
 use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_short};
+use veritar_io::ObjectUrl;
 use veritar_verify::document::{ArchiveRecord, Finding};
 
 use crate::summary::Summary;
@@ -99,6 +100,11 @@ impl VerificationRun<'_> {
     /// Returns the path of an archive relative to the current directory. Returns `None` if the archive is outside that
     /// directory or is not a file.
     pub(crate) fn path_in_directory(&self, source: &str) -> Option<String> {
+        // As a path, `s3://bucket/x` would be the relative path `s3:/bucket/x`.
+        if ObjectUrl::parse(source).is_some() {
+            return None;
+        }
+
         let path = Path::new(source);
         let relative = if path.is_absolute() { path.strip_prefix(self.directory).ok()? } else { path };
         let mut names = Vec::new();
@@ -113,5 +119,21 @@ impl VerificationRun<'_> {
             return None;
         }
         Some(names.join("/"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_is_not_a_path_in_the_directory() {
+        let (summary, now) = (Summary::default(), Timestamp::UNIX_EPOCH);
+        let run = VerificationRun { summary: &summary, started: now, finished: now, directory: Path::new("/work") };
+
+        assert_eq!(run.path_in_directory("s3://bucket/x"), None);
+        assert_eq!(run.path_in_directory("https://example.org/x"), None);
+        assert_eq!(run.path_in_directory("./s3://x").as_deref(), Some("s3:/x"));
+        assert_eq!(run.path_in_directory("/work/a/x").as_deref(), Some("a/x"));
     }
 }
