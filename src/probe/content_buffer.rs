@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 use crate::kind::{Probe, ProbeInput};
 use crate::result::{ContentFault, ProbeResult};
 
-/// The content of one member, up to a limit. It may hold a secret, so its memory is zeroed.
+/// The content of one member, up to a limit. It may hold a secret, so its memory is zeroed when it is released.
 #[derive(Debug)]
 pub struct ContentBuffer {
     bytes: Zeroizing<Vec<u8>>,

@@ -1,4 +1,7 @@
 //! Collects the results of the content checks that run on all members, whether or not a rule matches them.
+//!
+//! Most members are settled as soon as they are added. An SQLite database must be checked together with its log, which
+//! is another member, so its result may only be known later.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,8 +94,8 @@ impl<T> ContentResults<T> {
         } else if member.all_faults().all(|fault| self.is_represented(fault)) {
             self.omitted = self.omitted.saturating_add(1);
         } else {
-            // This member will represent later ones. Its tag is removed, because a tag can lower the severity of the
-            // faults, and that must not apply to the other members.
+            // This member will represent later ones. The caller may use a tag to lower the severity of one member's
+            // faults. Here, that would also play down the faults of the represented members, so the tag is removed.
             self.faulty.push(FaultyMember { tag: None, ..member });
         }
     }

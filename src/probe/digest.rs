@@ -1,4 +1,7 @@
 //! The probe `digest` handles files that other members refer to by path or by SHA-256, such as the layers of an image.
+//!
+//! The probe *defines* the path and the digest, which makes them names that references can lead to. It does not hash
+//! the content itself, because its caller computes the SHA-256 of every member anyway.
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::{base_name, code, to_u64};

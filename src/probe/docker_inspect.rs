@@ -1,6 +1,7 @@
 //! The probe `docker-inspect` checks the JSON that `docker inspect` prints for a container.
 //!
-//! The container's environment and arguments can contain secrets, so only the advertised address is reported from them.
+//! The container's environment and arguments can contain secrets. Only one value is reported from them: the *advertised
+//! address*, at which other nodes of the cluster reach the container.
 
 use veritar_core::{base_name, code, escaped_short};
 
@@ -87,12 +88,16 @@ struct ContainerInfo {
 /// Docker's API returns the description as an object, while `docker inspect` wraps it in an array. Each field is
 /// therefore looked up in both places.
 fn field_pointers() -> (Vec<JsonPointer>, Vec<Field>) {
-    let with_prefix =
-        |prefix: &'static str| FIELDS.iter().map(move |(path, field)| (format!("{prefix}{path}"), *field));
-    with_prefix("")
-        .chain(with_prefix("/0"))
-        .filter_map(|(path, field)| Some((JsonPointer::parse(&path).ok()?, field)))
-        .unzip()
+    let (mut pointers, mut fields) = (Vec::new(), Vec::new());
+    for prefix in ["", "/0"] {
+        for (path, field) in FIELDS {
+            if let Ok(pointer) = JsonPointer::parse(&format!("{prefix}{path}")) {
+                pointers.push(pointer);
+                fields.push(*field);
+            }
+        }
+    }
+    (pointers, fields)
 }
 
 fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResult) {
@@ -100,25 +105,18 @@ fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResu
     let mut json_result = ProbeResult::default();
     let mut info = ContainerInfo::default();
 
-    // `shape` becomes `Ok` if the document is an object, or an array of exactly one object. The error describes what
-    // was found instead.
     let mut shape = Err("a plain value");
-    let is_json = read_values(bytes, &pointers, &mut json_result, &mut |index, indices, value| {
+    let mut is_first_element_object = false;
+    let is_json = read_values(bytes, &pointers, &mut json_result, &mut |index, positions, value| {
         let field = fields.get(index).copied().unwrap_or(Field::Marker);
+        let is_whole_document = positions.is_empty();
         if field != Field::Container {
             info.add(field, value);
-        } else if indices.is_empty() {
-            shape = match value {
-                JsonValue::Object(_) => Ok(()),
-                JsonValue::Array(1) => shape,
-                JsonValue::Array(0) => Err("an empty array"),
-                JsonValue::Array(_) => Err("an array of several elements"),
-                _ => Err("a plain value"),
-            };
-        } else if matches!(value, JsonValue::Object(_)) {
-            // This object is the first element of an array. The callback receives the array itself later. The match
-            // above then keeps this `Ok` only if the array has no other element.
-            shape = Ok(());
+        } else if is_whole_document {
+            // The document is reported after the values in it, so its first element is already known.
+            shape = check_shape(value, is_first_element_object);
+        } else {
+            is_first_element_object = matches!(value, JsonValue::Object(_));
         }
     });
 
@@ -136,6 +134,17 @@ fn check(bytes: &[u8], expected_container: Option<&[u8]>, result: &mut ProbeResu
         result.add_fault(&code::INSPECT_MALFORMED, None, "JSON object does not describe a container");
     } else {
         report(info, expected_container, result);
+    }
+}
+
+/// Checks that the document is an object, or an array of exactly one object. The error describes what it is instead.
+fn check_shape(document: JsonValue<'_>, is_first_element_object: bool) -> Result<(), &'static str> {
+    match document {
+        JsonValue::Object(_) => Ok(()),
+        JsonValue::Array(1) if is_first_element_object => Ok(()),
+        JsonValue::Array(0) => Err("an empty array"),
+        JsonValue::Array(2..) => Err("an array of several elements"),
+        _ => Err("a plain value"),
     }
 }
 

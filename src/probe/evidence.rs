@@ -1,6 +1,10 @@
 //! Defines evidence: information from one member that can only be checked together with other members.
 //!
 //! The most common kinds are a [`Definition`], which says that a name exists, and a [`Reference`], which requires it.
+//!
+//! Many of their fields exist for container registries. There, the tag `app:1` refers to a *manifest*, which is the
+//! *parent* of the references to the image's layers. Each repository is a *scope*: it can only serve a layer that is
+//! both stored in the registry and *linked* into that repository.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -108,7 +112,8 @@ pub struct Definition {
     /// If this is set, the definition only links `name` into a scope, such as a repository of a registry. Another
     /// member must define the name itself, without a scope.
     pub scope: Option<String>,
-    /// Whether the name may belong to an image manifest. A link of this kind satisfies only references to manifests.
+    /// Whether the name may belong to an image manifest. If `scope` is also set, the name is linked into the scope only
+    /// for references that have [`Reference::must_be_manifest`].
     pub is_manifest: bool,
     /// Whether the name must be unique.
     pub is_unique: bool,
@@ -129,9 +134,11 @@ pub struct Reference {
     pub size: Option<u64>,
     /// The severity of a broken reference, if it differs from the default of the finding code.
     pub severity: Option<Severity>,
-    /// The name of the item that contains this reference, such as the manifest that lists a layer. This reference is
-    /// checked only if another reference leads to the parent. Its severity is capped at the severity of that other
-    /// reference. A reference without a parent is always checked.
+    /// The name of the item that contains this reference, such as the manifest that lists a layer.
+    ///
+    /// A reference without a parent is always checked. One with a parent is checked only if something refers to the
+    /// parent, so an unused manifest may lack its layers. It also inherits a lower severity: if a missing manifest
+    /// would only be a warning, so is a missing layer of that manifest.
     pub parent: Option<String>,
     /// The scope that needs this name. The scope also needs everything that the named item refers to.
     pub scope: Option<String>,

@@ -26,8 +26,9 @@ pub trait Probe: Send {
         0
     }
 
-    /// Receives the decoded content from the general content check, which can decrypt it with the user's keys and
-    /// passphrases. It is called before [`Self::finish`], unless the member was excluded from that check.
+    /// Receives the content after decompression and decryption. A probe has no keys or passphrases, so it relies on the
+    /// `verify` crate, which decodes members to check them for damage. This method is called before [`Self::finish`],
+    /// but not for a member that was excluded from that check.
     fn add_decoded(&mut self, _content: DecodedContent<'_>) {}
 
     /// Returns the result once the content is complete. Not called for a truncated member.

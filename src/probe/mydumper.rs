@@ -1,7 +1,12 @@
 //! The probe `mydumper-file` checks that a dump by mydumper, a backup tool for MySQL, has all its files.
 //!
-//! Each table has a definition (`DATABASE.TABLE-schema.sql`) and files with rows (`DATABASE.TABLE.00000.sql`). The file
-//! `metadata` lists the tables. The probe turns these relations into definitions and references.
+//! Each table has a schema file (`DATABASE.TABLE-schema.sql`) and files with rows (`DATABASE.TABLE.00000.sql`). The
+//! file `metadata` lists the tables. The probe turns these relations into [`Definition`]s ("this name exists") and
+//! [`Reference`]s ("this name must exist"), which are matched at the end of the archive.
+//!
+//! A large table has several numbered files with rows, but a gap in the numbers does not prove that a file was lost.
+//! With `--rows`, mydumper numbers ranges of the primary key, and keeps no file for an empty range. An intact dump can
+//! therefore have only the parts `00000` and `00003`.
 
 use veritar_core::{base_name, code, parent_path};
 
@@ -35,7 +40,7 @@ const PART_DIGITS: usize = 5;
 /// The role of a file in the dump, with the name of its table as `DATABASE.TABLE`.
 #[derive(Debug, PartialEq)]
 enum TableFile<'a> {
-    Definition(&'a str),
+    Schema(&'a str),
     Rows(&'a str),
 }
 
@@ -44,11 +49,12 @@ impl<'a> TableFile<'a> {
         let name = name.strip_suffix(".gz").or_else(|| name.strip_suffix(".zst")).unwrap_or(name);
         let mut table = name.strip_suffix(".sql").or_else(|| name.strip_suffix(".dat"))?;
         if let Some(table) = table.strip_suffix("-schema") {
-            return Some(Self::Definition(table));
+            return Some(Self::Schema(table));
         }
 
         // A large table is split into numbered parts, as in `shop.orders.00001.00002`. Remove the numbers.
         let is_part_number = |text: &str| text.len() >= PART_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit());
+        // `DATABASE.TABLE` must remain, so the table name in `shop.20260101` is not taken for a number.
         while let Some((start, last)) = table.rsplit_once('.')
             && is_part_number(last)
             && start.contains('.')
@@ -56,13 +62,14 @@ impl<'a> TableFile<'a> {
             table = start;
         }
         // Triggers, views and routines have names like `TABLE-schema-triggers`.
-        (table.contains('.') && !table.contains("-schema-")).then_some(Self::Rows(table))
+        let has_rows = table.contains('.') && !table.contains("-schema-");
+        has_rows.then_some(Self::Rows(table))
     }
 
     fn evidence(&self, directory: &[u8]) -> Vec<Evidence> {
         match self {
-            Self::Definition(table) => vec![definition((*table).to_owned(), directory)],
-            Self::Rows(table) => vec![definition(rows_name(table), directory), needs_definition(table, directory)],
+            Self::Schema(table) => vec![definition((*table).to_owned(), directory)],
+            Self::Rows(table) => vec![definition(rows_name(table), directory), needs_schema_file(table, directory)],
         }
     }
 }
@@ -79,7 +86,7 @@ fn reference(role: &'static str, name: String, directory: &[u8]) -> Evidence {
     Evidence::Reference(Reference { role: role.into(), name, namespace: directory.to_vec(), ..Reference::default() })
 }
 
-fn needs_definition(table: &str, directory: &[u8]) -> Evidence {
+fn needs_schema_file(table: &str, directory: &[u8]) -> Evidence {
     reference("definition of the table", table.to_owned(), directory)
 }
 
@@ -92,8 +99,8 @@ struct ListedTable {
 }
 
 impl ListedTable {
-    /// Parses the line that starts a section, such as ``[`shop`.`orders`]``. Returns `None` for a table with special
-    /// characters in its name, because mydumper gives its files a different name.
+    /// Parses the line that starts a section, such as ``[`shop`.`orders`]``. Returns `None` for other sections, such as
+    /// `[config]`. A table with special characters in its name is also left out, because its files have another name.
     fn from_heading(line: &str) -> Option<Self> {
         let quoted = line.strip_prefix('[')?.strip_suffix(']')?;
         let (database, table) = quoted.split_once('.')?;
@@ -134,7 +141,7 @@ fn check_metadata(text: &[u8], directory: &[u8], result: &mut ProbeResult) {
     let tables = listed_tables(&text);
     result.add_fact("table-list", if tables.is_empty() { "no" } else { "yes" });
     for table in tables.iter().filter(|table| !table.is_view_or_sequence) {
-        result.evidence.push(needs_definition(&table.name, directory));
+        result.evidence.push(needs_schema_file(&table.name, directory));
         if table.has_rows {
             result.evidence.push(reference("file", rows_name(&table.name), directory));
         }

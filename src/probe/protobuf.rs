@@ -54,6 +54,7 @@ impl<'a> ProtobufFields<'a> {
             let (byte, rest) = self.0.split_first().ok_or(Malformed)?;
             self.0 = rest;
             let bits = u64::from(byte & 0x7F);
+            // The tenth byte supplies only the last of the 64 bits.
             if shift == 63 && bits > 1 {
                 return Err(Malformed);
             }

@@ -32,7 +32,9 @@ impl DumpObjects {
     pub(crate) fn add_table(&mut self, schema: &[u8]) {
         self.tables = self.tables.saturating_add(1);
         let is_known = schema.is_empty() || schema == b"public" || self.schemas.contains(schema);
-        if !is_known && self.missing_schema.is_none() && self.schemas.len() < MAX_SCHEMAS {
+        let has_kept_all_schemas = self.schemas.len() < MAX_SCHEMAS;
+        let is_missing = !is_known && has_kept_all_schemas;
+        if is_missing && self.missing_schema.is_none() {
             self.missing_schema = Some(schema.to_vec());
         }
     }

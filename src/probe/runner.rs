@@ -1,4 +1,7 @@
 //! Runs the requested probes on one member after another.
+//!
+//! A probe checks the content of one member. Its result can include *evidence*, which is compared with that of other
+//! members at the end of the archive. For example, a checksum list such as `SHA256SUMS` yields the expected checksums.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Entry, EntryKind, Limits, escaped_short, normalized, parent_path};
@@ -105,7 +108,7 @@ impl ProbeRunner {
         self.running.iter().map(|probe| probe.wanted_decoded_bytes()).max().unwrap_or(0)
     }
 
-    /// Passes the result of the content check to all probes.
+    /// Passes the decompressed and decrypted content to all probes.
     pub fn add_decoded(&mut self, content: DecodedContent<'_>) {
         for probe in &mut self.running {
             probe.add_decoded(content);

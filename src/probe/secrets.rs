@@ -28,22 +28,32 @@ const MIN_KEY_CHARACTERS: usize = 16;
 
 const BEGIN: &[u8] = b"-----BEGIN ";
 
-/// Each PEM label, followed by the descriptions of an unencrypted and of an encrypted key with that label.
-const KEYS: &[(&[u8], &str, &str)] = &[
-    (b"PRIVATE KEY", "private key", "private key, encrypted"),
-    (b"ENCRYPTED PRIVATE KEY", "private key, encrypted", "private key, encrypted"),
-    (b"RSA PRIVATE KEY", "RSA private key", "RSA private key, encrypted"),
-    (b"EC PRIVATE KEY", "EC private key", "EC private key, encrypted"),
-    (b"DSA PRIVATE KEY", "DSA private key", "DSA private key, encrypted"),
-    (b"OPENSSH PRIVATE KEY", "OpenSSH private key", "OpenSSH private key, encrypted"),
-    (b"PGP PRIVATE KEY BLOCK", "OpenPGP secret key", "OpenPGP secret key"),
+/// A PEM label for private keys, with the words by which such a key is reported.
+struct KeyLabel {
+    label: &'static [u8],
+    if_plain: &'static str,
+    if_encrypted: &'static str,
+}
+
+const fn key(label: &'static [u8], if_plain: &'static str, if_encrypted: &'static str) -> KeyLabel {
+    KeyLabel { label, if_plain, if_encrypted }
+}
+
+const KEYS: &[KeyLabel] = &[
+    key(b"PRIVATE KEY", "private key", "private key, encrypted"),
+    key(b"ENCRYPTED PRIVATE KEY", "private key, encrypted", "private key, encrypted"),
+    key(b"RSA PRIVATE KEY", "RSA private key", "RSA private key, encrypted"),
+    key(b"EC PRIVATE KEY", "EC private key", "EC private key, encrypted"),
+    key(b"DSA PRIVATE KEY", "DSA private key", "DSA private key, encrypted"),
+    key(b"OPENSSH PRIVATE KEY", "OpenSSH private key", "OpenSSH private key, encrypted"),
+    key(b"PGP PRIVATE KEY BLOCK", "OpenPGP secret key", "OpenPGP secret key"),
 ];
 
 /// Scans one member after another.
 pub struct SecretScanner {
     begin_finder: Finder<'static>,
     token_finder: Finder<'static>,
-    /// The first bytes of the member, if they came in several pieces.
+    /// The first bytes of the member, if they came in several pieces. Only these are scanned.
     head: Vec<u8>,
     /// The number of bytes to scan in the current member.
     head_bytes: usize,
@@ -152,11 +162,13 @@ impl SecretScanner {
 
 /// Reports the kind of key in a PEM block. `block` starts right after `-----BEGIN `.
 fn scan_block(block: &[u8], add: &mut dyn FnMut(&'static str)) {
-    let known = KEYS.iter().find_map(|(label, plain, encrypted)| {
-        let body = block.strip_prefix(*label)?.strip_prefix(b"-----")?;
-        Some((*plain, *encrypted, body))
+    let known = KEYS.iter().find_map(|key| {
+        let body = block.strip_prefix(key.label)?.strip_prefix(b"-----")?;
+        Some((key, body))
     });
-    let Some((plain, encrypted, mut rest)) = known else { return };
+    let Some((key, mut rest)) = known else { return };
+
+    // Header lines of the form `Name: value` may come first. The first other line with text begins the key data.
     let mut is_encrypted = false;
     let mut raft_key = None;
     while let Some((line, next)) = next_line(rest) {
@@ -164,8 +176,8 @@ fn scan_block(block: &[u8], add: &mut dyn FnMut(&'static str)) {
         if let Some(value) = line.strip_prefix(b"Proc-Type:") {
             is_encrypted |= value.ends_with(b"ENCRYPTED");
         } else if let Some(value) = line.strip_prefix(b"raft-dek:") {
-            // This header holds a protobuf record in Base64. The record starts with "CA" if it has an algorithm field,
-            // which is only the case for an encrypted key.
+            // Docker Swarm keeps a second key, that of its Raft log, in this header as a protobuf record. If that key
+            // is encrypted, the record starts with a field for the algorithm, which reads "CA" in Base64.
             let is_raft_key_encrypted = value.trim_ascii_start().starts_with(b"CA");
             raft_key = Some(if is_raft_key_encrypted { "Swarm raft key, encrypted" } else { "Swarm raft key" });
         } else if !line.is_empty() && !line.contains(&b':') {
@@ -176,7 +188,7 @@ fn scan_block(block: &[u8], add: &mut dyn FnMut(&'static str)) {
             // of an unencrypted key is "none".
             let is_openssh = line.starts_with(b"b3BlbnNzaC1rZXktdjEA");
             is_encrypted |= is_openssh && !line.starts_with(b"b3BlbnNzaC1rZXktdjEAAAAABG5vbmU");
-            add(if is_encrypted { encrypted } else { plain });
+            add(if is_encrypted { key.if_encrypted } else { key.if_plain });
             if let Some(raft_key) = raft_key {
                 add(raft_key);
             }

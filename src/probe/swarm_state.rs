@@ -63,6 +63,7 @@ fn check(bytes: &[u8], file: Option<StateFile>, result: &mut ProbeResult) {
     }
 }
 
+/// Reads the parsed file. `file` is `None` if it has neither of the known names, and its JSON type then decides.
 fn read_content(file: Option<StateFile>, content: &Value, result: &mut ProbeResult) {
     match (file, content) {
         (None | Some(StateFile::Node), Value::Object(state)) => read_node_state(state, result),
@@ -79,24 +80,34 @@ fn read_content(file: Option<StateFile>, content: &Value, result: &mut ProbeResu
     }
 }
 
-/// The name of a field, a function that tests whether a value has the field's type, and that type's name for messages.
-type Field = (&'static str, fn(&Value) -> bool, &'static str);
+/// A field that the engine reads, and the JSON type that it expects there.
+struct Field {
+    name: &'static str,
+    has_right_type: fn(&Value) -> bool,
+    /// The expected type, as messages name it.
+    type_name: &'static str,
+}
+
+const fn field(name: &'static str, has_right_type: fn(&Value) -> bool, type_name: &'static str) -> Field {
+    Field { name, has_right_type, type_name }
+}
 
 /// The fields of `docker-state.json`. `null` counts as missing.
 const NODE_FIELDS: &[Field] = &[
-    ("LocalAddr", Value::is_string, "a string"),
-    ("RemoteAddr", Value::is_string, "a string"),
-    ("ListenAddr", Value::is_string, "a string"),
-    ("AdvertiseAddr", Value::is_string, "a string"),
-    ("DataPathAddr", Value::is_string, "a string"),
-    ("DefaultAddressPool", is_list_of_strings, "a list of strings"),
-    ("SubnetSize", is_u32, "a number"),
-    ("DataPathPort", is_u32, "a number"),
-    ("JoinInProgress", Value::is_boolean, "true or false"),
+    field("LocalAddr", Value::is_string, "a string"),
+    field("RemoteAddr", Value::is_string, "a string"),
+    field("ListenAddr", Value::is_string, "a string"),
+    field("AdvertiseAddr", Value::is_string, "a string"),
+    field("DataPathAddr", Value::is_string, "a string"),
+    field("DefaultAddressPool", is_list_of_strings, "a list of strings"),
+    field("SubnetSize", is_u32, "a number"),
+    field("DataPathPort", is_u32, "a number"),
+    field("JoinInProgress", Value::is_boolean, "true or false"),
 ];
 
 /// The fields of each manager in `state.json`.
-const MANAGER_FIELDS: &[Field] = &[("node_id", Value::is_string, "a string"), ("addr", Value::is_string, "a string")];
+const MANAGER_FIELDS: &[Field] =
+    &[field("node_id", Value::is_string, "a string"), field("addr", Value::is_string, "a string")];
 
 fn is_list_of_strings(value: &Value) -> bool {
     value.as_array().is_some_and(|items| items.iter().all(|item| item.is_string() || item.is_null()))
@@ -112,11 +123,11 @@ fn check_types(object: &Map<String, Value>, fields: &[Field], result: &mut Probe
     let mut is_valid = true;
     for (name, value) in object.iter().filter(|(_, value)| !value.is_null()) {
         // Go ignores the case of names.
-        let field = fields.iter().find(|(known, ..)| known.eq_ignore_ascii_case(name));
-        if let Some((name, has_right_type, expected)) = field
+        let field = fields.iter().find(|field| field.name.eq_ignore_ascii_case(name));
+        if let Some(Field { name, has_right_type, type_name }) = field
             && !has_right_type(value)
         {
-            result.add_fault(&code::SWARM_STATE_DAMAGED, None, format!("{name} is not {expected}"));
+            result.add_fault(&code::SWARM_STATE_DAMAGED, None, format!("{name} is not {type_name}"));
             is_valid = false;
         }
     }
@@ -163,7 +174,7 @@ fn check_addresses(state: &Map<String, Value>, result: &mut ProbeResult) {
         result.add_fault(&code::SWARM_STATE_DAMAGED, None, message);
     } else {
         for field in ["AdvertiseAddr", "ListenAddr", "LocalAddr"] {
-            // Nodes that joined a swarm may have an empty LocalAddr.
+            // Only ListenAddr must have a value. For example, a node that joined a swarm may have an empty LocalAddr.
             let is_missing = match text(state, field) {
                 Some(address) => field == "ListenAddr" && address.is_empty(),
                 None => true,

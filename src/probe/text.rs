@@ -99,6 +99,7 @@ struct LineEnds {
 impl LineEnds {
     fn update(&mut self, character: char) {
         let is_after_cr = std::mem::replace(&mut self.is_after_cr, character == '\r');
+        // A CR is counted one character late, when it is known whether an LF follows.
         match (character, is_after_cr) {
             ('\n', true) => self.crlf = self.crlf.saturating_add(1),
             (_, true) => self.cr = self.cr.saturating_add(1),
@@ -171,10 +172,10 @@ impl TextProbe {
     /// Keeps the facts of the current line.
     fn finish_line(&mut self) {
         for (name, start) in &self.settings.facts {
-            let value = self.line.strip_prefix(start.as_str()).map(|value| value.trim().trim_matches(['"', '\'']));
-            if let Some(value) = value.filter(|value| !value.is_empty())
-                && self.found.iter().all(|(known, _)| known != name)
-            {
+            let Some(rest) = self.line.strip_prefix(start.as_str()) else { continue };
+            let value = rest.trim().trim_matches(['"', '\'']);
+            let is_first_match = self.found.iter().all(|(known, _)| known != name);
+            if is_first_match && !value.is_empty() {
                 self.found.push((name.clone(), value.to_owned()));
             }
         }
@@ -183,25 +184,26 @@ impl TextProbe {
 
     /// Checks bytes that start at a character boundary. An incomplete character at their end is saved in `partial`.
     fn check_bytes(&mut self, bytes: &[u8]) {
-        let (text, rest, may_continue) = match std::str::from_utf8(bytes) {
-            Ok(text) => (text, &[][..], true),
-            Err(error) => {
-                let (valid, rest) = bytes.split_at_checked(error.valid_up_to()).unwrap_or((&[], bytes));
-                (std::str::from_utf8(valid).unwrap_or_default(), rest, error.error_len().is_none())
-            }
+        let error = match std::str::from_utf8(bytes) {
+            Ok(text) => return self.check_characters(text),
+            Err(error) => error,
         };
-        self.check_characters(text);
+
+        let (valid, rest) = bytes.split_at_checked(error.valid_up_to()).unwrap_or((&[], bytes));
+        self.check_characters(std::str::from_utf8(valid).unwrap_or_default());
         if self.invalid.is_some() {
             return;
         }
-        if may_continue {
+
+        let ends_inside_character = error.error_len().is_none();
+        if ends_inside_character {
             self.partial.extend_from_slice(rest);
         } else {
-            self.report_encoding();
+            self.mark_invalid_encoding();
         }
     }
 
-    fn report_encoding(&mut self) {
+    fn mark_invalid_encoding(&mut self) {
         let problem = if self.settings.is_ascii_only { "non-ASCII byte" } else { "invalid UTF-8" };
         self.invalid = Some((self.offset, problem.to_owned()));
     }
@@ -226,7 +228,7 @@ impl Probe for TextProbe {
     fn finish(mut self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
         if !self.partial.is_empty() && self.invalid.is_none() {
-            self.report_encoding();
+            self.mark_invalid_encoding();
         }
         if let Some((offset, problem)) = &self.invalid {
             result.add_fault(&code::TEXT_NOT_TEXT, *offset, format!("not a text file: {problem} at offset {offset}"));

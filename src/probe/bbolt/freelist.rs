@@ -1,4 +1,7 @@
 //! Reads the freelist: the numbers of all unused pages, in ascending order.
+//!
+//! The list is stored in a page of its own. A long list continues in *overflow pages*, which directly follow that page
+//! and have no header. Pages 0 and 1 are the *meta pages*, which say where the list is and can never be free.
 
 use thiserror::Error;
 use veritar_core::{le_u64, to_u64, to_usize};
@@ -44,9 +47,10 @@ pub(super) struct Freelist {
     /// Whether the length of the list is known yet.
     has_count: bool,
     /// The number of bytes that the list's pages have after the page header.
-    size: u64,
+    capacity_bytes: u64,
     /// Numbers still to be read.
     remaining: u64,
+    /// The last page number that was read.
     previous: u64,
 }
 
@@ -55,7 +59,7 @@ impl Freelist {
     pub(super) fn start(&mut self, header: PageHeader, number: u64, page_size: u64, page_count: u64, limit: u64) {
         self.is_found = true;
         self.span = u64::from(header.overflow).saturating_add(1);
-        self.size = self.span.saturating_mul(page_size).saturating_sub(to_u64(HEADER_BYTES));
+        self.capacity_bytes = self.span.saturating_mul(page_size).saturating_sub(to_u64(HEADER_BYTES));
         self.page_count = page_count;
         self.limit = limit;
         self.remaining = u64::from(header.count);
@@ -66,7 +70,7 @@ impl Freelist {
         } else if number.saturating_add(self.span) > page_count {
             self.fail(FreelistError::Overflow);
         } else if self.has_count {
-            self.set_count(self.remaining, self.size);
+            self.set_count(self.remaining, self.capacity_bytes);
         } else {
             // The first number of the list is its real length. Until that is read, only this one number is expected.
             self.remaining = 1;
@@ -102,7 +106,7 @@ impl Freelist {
                 self.add(number);
             } else {
                 self.has_count = true;
-                self.set_count(number, self.size.saturating_sub(to_u64(NUMBER_BYTES)));
+                self.set_count(number, self.capacity_bytes.saturating_sub(to_u64(NUMBER_BYTES)));
             }
         }
     }

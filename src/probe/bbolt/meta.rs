@@ -1,13 +1,14 @@
 //! Parses a meta page, which names the root page and the freelist of a database.
 //!
-//! bbolt has two meta pages and writes them alternately. When it opens a file, it uses the newer one of those that are
-//! valid.
+//! bbolt has two meta pages and writes them alternately. When it opens a file, it uses the newer one, or the older one
+//! if the newer one is invalid. The *root page* is where the tree of keys begins, and the *freelist* names unused
+//! pages.
 
 use thiserror::Error;
 use veritar_core::{le_u32, le_u64, to_u64};
 
 use super::bytes::fnv1a;
-use super::page::{HEADER_BYTES, META};
+use super::page::{HEADER_BYTES, META, PageHeader};
 
 /// Bytes of a page header and the meta data after it.
 pub(super) const BYTES: usize = 80;
@@ -98,6 +99,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Meta, MetaError> {
 
 /// Whether the page header is that of meta page `index`. bbolt always writes it, but never checks it.
 pub(super) fn has_valid_header(bytes: &[u8], index: usize) -> bool {
-    // The second number combines the flags with the element and overflow counts, which must both be zero.
-    le_u64(bytes, 0) == to_u64(index) && le_u64(bytes, 8) == u64::from(META)
+    let header = PageHeader::parse(bytes);
+    let has_no_content = header.count == 0 && header.overflow == 0;
+    header.number == to_u64(index) && header.flags == META && has_no_content
 }

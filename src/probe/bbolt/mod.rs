@@ -24,6 +24,7 @@ use veritar_core::code;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::result::ProbeResult;
 use crate::settings::has_word;
+use page::TrackedValue;
 use reader::PageType;
 use tree::{PageUse, TreeCheck};
 
@@ -134,8 +135,8 @@ pub(crate) struct Database<'a, S: KeySummary> {
     /// The number of keys directly in the top-level buckets.
     pub(crate) root_bucket_keys: u64,
     tracked_buckets: Vec<TrackedBucket<S>>,
-    /// The values of tracked keys, each with the ID of its bucket and the index of its key.
-    values: Vec<(u8, usize, Vec<u8>)>,
+    /// The values of tracked keys, each with the ID of its top-level bucket.
+    values: Vec<TrackedValue>,
     /// Whether every page in use was read and has no error.
     pub(crate) is_complete: bool,
     reader: &'a DatabaseReader<S>,
@@ -159,8 +160,8 @@ impl<S: KeySummary> Database<'_, S> {
 
     /// The value of the key at index `key` of [`TrackedNames::keys`].
     pub(crate) fn value(&self, bucket: u8, key: usize) -> Option<&[u8]> {
-        let mut values = self.values.iter().filter(|(in_bucket, index, _)| (*in_bucket, *index) == (bucket, key));
-        values.next().map(|(.., value)| value.as_slice())
+        let value = self.values.iter().find(|value| value.bucket == bucket && value.key == key)?;
+        Some(&value.bytes)
     }
 
     /// Returns the data that [`KeySummary::add`] has recorded, as one slice for each leaf page in use.
@@ -174,13 +175,14 @@ impl<S: KeySummary> Database<'_, S> {
         self.reader.has_dropped_records
     }
 
-    /// Whether tracked values were left out because there were too many old copies of them. The values in the root page
-    /// are always kept.
+    /// Whether tracked values were left out to save memory. That happens if free pages hold very many old copies of
+    /// them. The values in the root page are always kept.
     pub(crate) fn has_dropped_values(&self) -> bool {
         self.reader.has_dropped_values
     }
 
-    /// Whether both meta pages describe the same state, as in a copy that bbolt writes. True if one is invalid.
+    /// Whether both meta pages describe the same state, as they do in a backup that bbolt itself has written. An
+    /// invalid meta page is reported elsewhere, so it does not count as a difference.
     pub(crate) fn has_equal_metas(&self) -> bool {
         let [Some(Ok(first)), Some(Ok(second))] = &self.reader.metas else { return true };
         (first.root, first.freelist, first.page_count) == (second.root, second.freelist, second.page_count)

@@ -1,5 +1,9 @@
 //! Parses branch and leaf pages as they stream by: a table of elements, followed by their keys and values.
 //!
+//! A *bucket* is a named B+ tree of keys. An *element* of a branch page points to a child page. An element of a leaf
+//! page is a key with its value, or a nested bucket. A small bucket is *inline*: its only page is stored in the value.
+//! The caller can name buckets and keys whose details it wants, and these are called *tracked*.
+//!
 //! Only the table and one key are kept in memory; values are skipped. bbolt writes elements without gaps and keys in
 //! ascending order, so a flipped bit in the structure shows as an error.
 
@@ -20,7 +24,7 @@ pub(super) const FREELIST: u16 = 16;
 
 /// bbolt does not allow longer keys.
 const MAX_KEY_BYTES: u64 = 32_768;
-/// The caller can ask for the values of certain keys, the *tracked* keys. Larger values than this are skipped.
+/// The value of a tracked key is kept only up to this size. A larger one is skipped.
 const MAX_VALUE_BYTES: u64 = 64;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -93,7 +97,8 @@ pub(super) enum Bucket {
 /// A small value of a tracked key.
 #[derive(Debug, Clone)]
 pub(super) struct TrackedValue {
-    /// The ID of the inline bucket that holds the value, or 0 if the value is directly in the page.
+    /// The ID of the bucket that holds the value. A page does not say which bucket it belongs to, so the parser knows
+    /// this ID only for an inline bucket, and otherwise leaves it at 0.
     pub(super) bucket: u8,
     /// Index in [`TrackedNames::keys`].
     pub(super) key: usize,
@@ -146,6 +151,7 @@ pub(super) struct PageParser<S: KeySummary> {
     /// Where the next element must start.
     next_offset: u64,
     previous_key: Vec<u8>,
+    /// The [`TrackedNames::bucket_id`] of the current element, if it is a bucket.
     bucket_id: u8,
     /// While an inline bucket is being read, the offset of its page and the parser for that page.
     inline: Option<(u64, Box<Self>)>,
@@ -267,25 +273,33 @@ impl<S: KeySummary> PageParser<S> {
                 continue;
             }
 
-            // Find the part of the awaited item that is in `bytes`. If the item is incomplete, save that part.
-            let mut partial = std::mem::take(&mut self.partial);
-            let from = to_usize(self.item_offset.saturating_add(to_u64(partial.len())).saturating_sub(offset));
-            let missing = self.item_bytes.saturating_sub(partial.len());
-            let rest = bytes.get(from..);
-            let Some(item) = rest.and_then(|rest| rest.get(..missing)) else {
-                partial.extend_from_slice(rest.unwrap_or_default());
-                self.partial = partial;
+            if !self.feed_item(offset, bytes) {
                 return false;
-            };
-
-            if partial.is_empty() {
-                self.take_item(item);
-            } else {
-                partial.extend_from_slice(item);
-                self.take_item(&partial);
-                partial.clear();
             }
-            self.partial = partial;
+        }
+        true
+    }
+
+    /// Processes the awaited item if `bytes`, which start at `offset` in the page, complete it. Otherwise, saves the
+    /// part that has arrived and returns false.
+    fn feed_item(&mut self, offset: u64, bytes: &[u8]) -> bool {
+        let next_needed_offset = self.item_offset.saturating_add(to_u64(self.partial.len()));
+        let missing_bytes = self.item_bytes.saturating_sub(self.partial.len());
+        let Some(rest) = bytes.get(to_usize(next_needed_offset.saturating_sub(offset))..) else { return false };
+        let Some(end_of_item) = rest.get(..missing_bytes) else {
+            self.partial.extend_from_slice(rest);
+            return false;
+        };
+
+        if self.partial.is_empty() {
+            self.take_item(end_of_item);
+        } else {
+            let mut item = std::mem::take(&mut self.partial);
+            item.extend_from_slice(end_of_item);
+            self.take_item(&item);
+            // Keep the allocation for the next item.
+            item.clear();
+            self.partial = item;
         }
         true
     }

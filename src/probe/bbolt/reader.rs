@@ -1,7 +1,12 @@
 //! Reads a database as it streams by: finds the two meta pages, then keeps a few dozen bytes for each page.
 //!
-//! Every page is parsed, because it is only known at the end which pages are in use. A free page can have a stale
-//! header that claims overflow pages which have since been reused. Several parsers may therefore read the same bytes.
+//! A bbolt database consists of pages. Pages 0 and 1 are the *meta pages*, which state the page size and the root. Each
+//! *bucket* of keys is a tree of *branch* and *leaf* pages. Content that does not fit into one page continues in
+//! *overflow pages* directly after it. *Tracked* buckets and keys are those whose details the caller wants.
+//!
+//! Every page is parsed, because it is only known at the end which pages are in use. A free page keeps its old header.
+//! For example, the free page 7 may still claim page 8 as its overflow, although page 8 is now a leaf of its own. Both
+//! readings are followed, so several parsers may read the same bytes.
 
 use std::collections::BTreeMap;
 
@@ -91,8 +96,9 @@ pub(crate) struct DatabaseReader<S: KeySummary = ()> {
     partial_meta: Vec<u8>,
     /// The meta pages as parsed. Until the page size is known, the second is `None`.
     pub(super) metas: [Option<Result<Meta, MetaError>>; 2],
+    /// For each meta page, whether its page header is valid.
     pub(super) has_valid_headers: [bool; 2],
-    /// The current meta page, which is the newer one of those that are valid.
+    /// The current meta page. If both are valid, this is the newer one.
     pub(super) meta: Option<Meta>,
     page_size: usize,
     /// The part of a page that has arrived.
@@ -200,7 +206,9 @@ impl<S: KeySummary> DatabaseReader<S> {
             if meta.page_size == offset { Ok(meta) } else { Err(MetaError::PageSize(meta.page_size)) }
         };
         let parsed = parsed.and_then(check_size);
-        if matches!(first, Some(Ok(_))) || parsed.is_ok() {
+        // If the first meta page has stated the offset, this is the second one even if it is invalid.
+        let is_second_meta = matches!(first, Some(Ok(_))) || parsed.is_ok();
+        if is_second_meta {
             *is_second_header_valid = meta::has_valid_header(bytes, 1);
             *second = Some(parsed);
             self.choose_meta(offset);
@@ -339,8 +347,8 @@ impl<S: KeySummary> DatabaseReader<S> {
         self.open_pages = open_pages;
     }
 
-    /// Adds a page that waits for its overflow pages. If too many are waiting, the earliest is dropped: when several
-    /// pages claim the same bytes, the last one was written most recently.
+    /// Adds a page that waits for its overflow pages. If too many are waiting, the earliest is dropped. The later
+    /// pages have overwritten its overflow pages with their own headers, so it is the one most likely to be stale.
     fn add_open_page(&mut self, page: OpenPage<S>) {
         if self.open_pages.len() >= self.max_overlaps && !self.open_pages.is_empty() {
             let dropped = self.open_pages.remove(0);
@@ -419,7 +427,7 @@ impl<S: KeySummary> DatabaseReader<S> {
         if page.page_type != PageType::Branch {
             return &[];
         }
-        range(&self.children, page.first_reference, page.references)
+        slice_of(&self.children, page.first_reference, page.references)
     }
 
     /// Buckets in a leaf.
@@ -427,16 +435,16 @@ impl<S: KeySummary> DatabaseReader<S> {
         if page.page_type != PageType::Leaf {
             return &[];
         }
-        range(&self.buckets, page.first_reference, page.references)
+        slice_of(&self.buckets, page.first_reference, page.references)
     }
 
     /// Records of the keys in a page.
     pub(super) fn records_of(&self, page: PageInfo<S>) -> &[u8] {
-        range(&self.records, page.first_record, page.record_bytes)
+        slice_of(&self.records, page.first_record, page.record_bytes)
     }
 }
 
-fn range<T>(items: &[T], first: u32, count: impl Into<u64>) -> &[T] {
+fn slice_of<T>(items: &[T], first: u32, count: impl Into<u64>) -> &[T] {
     let rest = items.get(to_usize(u64::from(first))..);
     rest.and_then(|rest| rest.get(..to_usize(count))).unwrap_or_default()
 }

@@ -1,5 +1,9 @@
 //! Follows the references from the current root to every page in use, then checks the freelist against them.
 //!
+//! Each *bucket* of keys is a B+ tree of branch and leaf pages, and a leaf can hold further buckets. A small bucket is
+//! stored *inline* in the leaf of its parent. The *freelist* names the unused pages, and pages 0 and 1 are the *meta
+//! pages*, which point to the root. *Tracked* buckets and keys are those whose details the caller wants.
+//!
 //! Each page is visited at most once, so cycles end. Errors that only follow from another one are not reported.
 
 use std::collections::VecDeque;
@@ -9,10 +13,13 @@ use veritar_core::{to_u64, to_usize};
 
 use super::freelist::FreelistError;
 use super::meta::Meta;
-use super::page::{Bucket, PageError};
+use super::page::{Bucket, PageError, TrackedValue};
 use super::reader::{DatabaseReader, PageInfo, PageType};
 use super::{Database, KeySummary, TrackedBucket};
 use crate::result::ProbeResult;
+
+/// The reader files the values that are directly in a page under this ID, because it cannot know their bucket.
+const NOT_INLINE: u8 = 0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum PageUse {
@@ -33,6 +40,15 @@ struct PendingBucket {
     id: u8,
     /// The nesting depth: 0 for the root bucket, and 1 for the top-level buckets in it.
     depth: u32,
+}
+
+/// A page of the current bucket that is still to be visited.
+struct PendingPage {
+    number: u32,
+    /// The page that refers to this one; `None` for the meta page.
+    referrer: Option<u32>,
+    /// The hash that the page's first key must have according to its branch. The root of a bucket has no branch.
+    key_hash: Option<u32>,
 }
 
 pub(super) struct TreeCheck<'a, 'r, S: KeySummary> {
@@ -89,9 +105,8 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         let mut tracked = TrackedBucket { id: bucket.id, keys: 0, summary: S::default() };
         let mut previous_key = 0;
 
-        // Each item is a page, the page that refers to it, and the hash that its first key must have.
-        let mut stack = vec![(bucket.root, bucket.referrer, None)];
-        while let Some((number, referrer, key_hash)) = stack.pop() {
+        let mut stack = vec![PendingPage { number: bucket.root, referrer: bucket.referrer, key_hash: None }];
+        while let Some(PendingPage { number, referrer, key_hash }) = stack.pop() {
             let Some(page) = self.visit(number, referrer) else { continue };
             if key_hash.is_some_and(|hash| hash != page.first_key_hash) {
                 let branch = referrer.unwrap_or_default();
@@ -108,9 +123,10 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
                 previous_key = if page.page_type == PageType::Leaf { page.last_key } else { page.first_key };
             }
 
-            let reader = self.reader;
-            let children = reader.children_of(page).iter().rev();
-            stack.extend(children.map(|child| (child.page, Some(number), Some(child.key_hash))));
+            // The children are pushed in reverse, so that the first one is visited next.
+            for child in self.reader.children_of(page).iter().rev() {
+                stack.push(PendingPage { number: child.page, referrer: Some(number), key_hash: Some(child.key_hash) });
+            }
             if page.page_type == PageType::Leaf {
                 tracked.keys = tracked.keys.saturating_add(u64::from(page.count));
                 tracked.summary.append(page.summary);
@@ -135,7 +151,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             self.fault(&code::BBOLT_TREE, number, message);
         }
         if bucket.depth == 1 && bucket.id > 0 {
-            self.keep_values(number, 0, bucket.id);
+            self.keep_values(number, NOT_INLINE, bucket.id);
         }
 
         for inner in buckets {
@@ -157,15 +173,15 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         }
     }
 
-    /// Keeps the tracked values of `page` as values of the bucket `id`. `inline` is the ID of the inline bucket to take
-    /// them from, or 0 for the values directly in the page.
-    fn keep_values(&mut self, page: u32, inline: u8, id: u8) {
+    /// Keeps the tracked values that the bucket `id` has in `page`. The reader has filed them under `parsed_id`, which
+    /// is `id` for an inline bucket and [`NOT_INLINE`] otherwise.
+    fn keep_values(&mut self, page: u32, parsed_id: u8, id: u8) {
         if id == 0 {
             return;
         }
-        let Some(values) = self.reader.values.get(&(page, inline)) else { return };
+        let Some(values) = self.reader.values.get(&(page, parsed_id)) else { return };
         for value in values {
-            self.database.values.push((id, value.key, value.bytes.clone()));
+            self.database.values.push(TrackedValue { bucket: id, ..value.clone() });
         }
     }
 
@@ -188,6 +204,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
             return None;
         }
         let Some(page) = self.reader.pages.get(to_usize(u64::from(number))).copied() else {
+            // The file is truncated or a limit was reached. Both have been reported already.
             self.is_incomplete = true;
             return None;
         };

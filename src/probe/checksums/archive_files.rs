@@ -1,4 +1,7 @@
 //! Records the files of an archive with their digests, because the checksum list that names them may come later.
+//!
+//! Only some rule sets compare checksums, and it can take many members until a rule set recognises the archive. Members
+//! before that point are called *early*. They are recorded just in case, but get less memory.
 
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, parent_path, to_usize};
 
@@ -30,7 +33,7 @@ impl ArchiveFiles {
         Self { max_bytes, ..Self::default() }
     }
 
-    /// Adds a file with its digests.
+    /// Adds the member at `offset`. `result` comes from [`member_probe`](super::member_probe), and has its digests.
     pub fn add_file(&mut self, offset: u64, result: &ProbeResult) {
         let sha256 = result.sha256.as_ref().map(|digest| (ChecksumAlgorithm::Sha256, digest.as_slice()));
         for evidence in &result.evidence {

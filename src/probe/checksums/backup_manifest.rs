@@ -71,6 +71,7 @@ struct RawItem {
 struct Skeleton {
     #[serde(rename = "PostgreSQL-Backup-Manifest-Version")]
     version: u64,
+    /// Both lists must exist. They contain only the zeros that have replaced their objects.
     #[serde(rename = "Files")]
     _files: Vec<u8>,
     #[serde(rename = "WAL-Ranges")]
@@ -80,8 +81,8 @@ struct Skeleton {
 }
 
 impl ManifestReader {
-    /// Reads the next piece of the manifest, and calls `add` for each complete object, or with `None` for an invalid
-    /// one.
+    /// Reads the next piece of the manifest, and calls `add` for each complete object. The argument is `None` if the
+    /// object is invalid.
     pub(super) fn update(&mut self, bytes: &[u8], mut add: impl FnMut(Option<ManifestItem>)) {
         self.digest.update(bytes);
         for byte in bytes {
@@ -100,15 +101,16 @@ impl ManifestReader {
                 }
             }
 
-            let target =
-                if was_in_object || self.depth >= OBJECT_DEPTH { &mut self.object } else { &mut self.skeleton };
+            // Both braces belong to the object, so the depth before and after this byte matters.
+            let is_in_object = self.depth >= OBJECT_DEPTH;
+            let target = if was_in_object || is_in_object { &mut self.object } else { &mut self.skeleton };
             if was_in_object && target.len() >= MAX_OBJECT_BYTES {
                 self.is_too_large = true;
             } else {
                 target.push(*byte);
             }
 
-            if was_in_object && self.depth < OBJECT_DEPTH {
+            if was_in_object && !is_in_object {
                 self.skeleton.push(b'0');
                 add(parse_item(&self.object));
                 self.object.clear();

@@ -1,4 +1,11 @@
 //! Compares the files of an archive with all checksum lists in it, and reports missing, changed and unlisted files.
+//!
+//! There are three kinds of lists:
+//!
+//! - General lists, such as `SHA256SUMS`.
+//! - The *manifest* of a PostgreSQL base backup, which is a copy of a server's data directory. A restore also needs the
+//!   *WAL* (write-ahead log) that the manifest names.
+//! - The *table of contents* of a dump by `pg_dump`, which names the data files but has no checksums.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,18 +77,19 @@ impl ChecksumComparison {
         // The archive of a tablespace starts with a directory `PG_VERSION_DATE`, and `pg_wal.tar` contains WAL. Neither
         // can be restored without `base.tar`.
         let is_part_of_backup = disk.has_prefix(b"PG_") || !disk.wal(b"").is_empty();
-        if archive.has_sibling("base") == Some(false) && is_part_of_backup && !directories.are_known() {
+        let is_base_missing = archive.has_sibling("base") == Some(false) && !directories.are_known();
+        if is_part_of_backup && is_base_missing {
             let message = "base.tar is missing beside this archive, which has only a part of the backup".to_owned();
             faults.add(&code::CHECKSUM_MISSING, None, message);
         }
 
-        let mut max_lookups = disk.len().saturating_add(1).saturating_mul(LOOKUPS_PER_FILE);
+        let mut lookups_left = disk.len().saturating_add(1).saturating_mul(LOOKUPS_PER_FILE);
         for source in &self.sources {
             for evidence in &source.result.evidence {
                 let Evidence::Checksums(list) = evidence else { continue };
 
-                // If the directory belongs to a stopped server, that server has run there since the backup was made.
-                // It has changed the files, so the manifest is outdated.
+                // A base backup is taken from a running server. If the directory shows a stopped server instead,
+                // someone has started a server on the backup. That has changed the files, so the manifest is outdated.
                 let is_manifest = list.digests == DigestNeed::Recommended;
                 if is_manifest
                     && list.complete_directory.as_ref().is_some_and(|directory| directories.is_stopped(directory))
@@ -98,12 +106,12 @@ impl ChecksumComparison {
                     faults: &mut faults,
                 };
                 let lookups = comparison.lookups();
-                if lookups > max_lookups {
+                if lookups > lookups_left {
                     let message = "checksums not compared: too many lists for the same files".to_owned();
                     faults.add_for(source, &code::LIMIT_REACHED, message);
                     return faults.kept;
                 }
-                max_lookups = max_lookups.saturating_sub(lookups);
+                lookups_left = lookups_left.saturating_sub(lookups);
                 comparison.compare();
             }
         }
@@ -117,8 +125,8 @@ struct ListComparison<'a, 'f> {
     list: &'a ChecksumList,
     disk: &'a Disk<'a>,
     directories: &'a DataDirectories<'a>,
-    /// The number of files in the archive that were not recorded. If it is not 0, a listed file that cannot be found is
-    /// not necessarily missing.
+    /// The number of files that were passed over before a rule set recognised the archive. A listed file that seems to
+    /// be missing could be one of them.
     skipped: u64,
     faults: &'f mut Faults,
 }
@@ -131,7 +139,7 @@ enum Compared {
     /// The list has no checksum for the file.
     WithoutChecksum,
     /// The list uses only algorithms that were not computed for the file.
-    No,
+    NotComputed,
 }
 
 /// Counts the listed files by the outcome of their comparison.
@@ -189,7 +197,7 @@ impl<'a> ListComparison<'a, '_> {
                 Some(found) => match self.compare_file(listed, found) {
                     Compared::Yes => &mut counts.compared,
                     Compared::WithoutChecksum => &mut counts.without_checksum,
-                    Compared::No => &mut counts.not_computed,
+                    Compared::NotComputed => &mut counts.not_computed,
                 },
                 None if self.skipped > 0 => &mut counts.not_computed,
                 None => {
@@ -212,7 +220,7 @@ impl<'a> ListComparison<'a, '_> {
             let count = match result {
                 Some(Compared::Yes) => &mut counts.compared,
                 Some(Compared::WithoutChecksum) => &mut counts.without_checksum,
-                Some(Compared::No) => &mut counts.not_computed,
+                Some(Compared::NotComputed) => &mut counts.not_computed,
                 None => &mut counts.outside,
             };
             *count = count.saturating_add(1);
@@ -296,10 +304,11 @@ impl<'a> ListComparison<'a, '_> {
             return Compared::Yes;
         };
         if expected.iter().next().is_none() {
+            // A table of contents never has checksums, so it is satisfied if the file exists.
             return if self.list.digests == DigestNeed::None { Compared::Yes } else { Compared::WithoutChecksum };
         }
 
-        let mut result = Compared::No;
+        let mut result = Compared::NotComputed;
         for (algorithm, expected) in expected.iter() {
             let Some((_, actual)) = actual.iter().find(|(known, _)| *known == algorithm) else { continue };
             result = Compared::Yes;
@@ -358,10 +367,8 @@ impl<'a> ListComparison<'a, '_> {
         for found in self.disk.below(parent) {
             let directory = parent_path(found.file.path);
             let is_sibling = directory != list_directory && !directory.is_empty() && parent_path(directory) == parent;
-            if is_sibling
-                && directories.last() != Some(&directory)
-                && path_relative_to(found.file.path, directory).is_some_and(is_table_data_name)
-            {
+            let is_sibling_data = is_sibling && is_table_data_name(base_name(found.file.path));
+            if is_sibling_data && directories.last() != Some(&directory) {
                 directories.push(directory);
             }
         }
@@ -395,21 +402,24 @@ impl<'a> ListComparison<'a, '_> {
             }
             let Some(relative_path) = path_relative_to(path, directory) else { continue };
 
-            let is_exempt = |name: &&str| {
-                relative_path == name.as_bytes() || path_relative_to(relative_path, name.as_bytes()).is_some()
-            };
-            let name = base_name(path);
-            // A list names neither itself nor its signature, and macOS adds `._` files while it packs an archive.
-            if name.starts_with(b"._")
-                || listed.binary_search(&path).is_ok()
-                || self.list.unlisted.iter().any(is_exempt)
-                || self.disk.is_source(path)
-            {
+            if listed.binary_search(&path).is_ok() || self.may_be_unlisted(path, relative_path) {
                 continue;
             }
             let message = format!("{}not listed in {}", found.subject(), escaped_short(&self.source.path));
             self.faults.add(&code::CHECKSUM_UNLISTED, Some(found.member()), message);
         }
+    }
+
+    /// Whether even a complete list may omit the file at `path`. `relative_path` is its path in the list's directory.
+    fn may_be_unlisted(&self, path: &[u8], relative_path: &[u8]) -> bool {
+        let is_at_or_below = |name: &&str| {
+            relative_path == name.as_bytes() || path_relative_to(relative_path, name.as_bytes()).is_some()
+        };
+        let is_exempt = self.list.unlisted.iter().any(is_at_or_below);
+        // macOS adds `._` files while it packs an archive.
+        let is_added_by_macos = base_name(path).starts_with(b"._");
+        // A list names neither itself nor its signature.
+        is_exempt || is_added_by_macos || self.disk.is_source(path)
     }
 }
 

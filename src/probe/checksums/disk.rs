@@ -3,8 +3,8 @@
 //! A later member replaces an earlier one with the same path, whatever their types are. A hard link keeps the content
 //! that its target had when the link was extracted.
 //!
-//! A *source* is a member whose probe has produced evidence, such as a checksum list, an inner archive or a WAL
-//! segment.
+//! A *source* is a member whose probe has produced evidence, such as a checksum list, an inner archive or a *WAL
+//! segment*, which is one file of PostgreSQL's write-ahead log.
 
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
@@ -128,14 +128,19 @@ impl<'a> Disk<'a> {
 
     /// Looks up a path in which one of the parent directories is a symbolic link to another directory in the archive.
     fn behind_link(&self, path: &[u8]) -> Option<RestoredFile<'a>> {
-        let slashes = memchr::memchr_iter(b'/', path);
-        let (link, target, rest) = slashes.take(MAX_LINKS).find_map(|slash| {
+        for slash in memchr::memchr_iter(b'/', path).take(MAX_LINKS) {
             let (parent, rest) = path.split_at_checked(slash)?;
-            let parent = self.at(parent)?.file;
-            let FileContent::Symlink(target) = parent.content else { return None };
-            Some((parent.path, target, rest))
-        })?;
+            if let Some(parent) = self.at(parent)
+                && let FileContent::Symlink(target) = parent.file.content
+            {
+                return self.in_linked_directory(parent.file.path, target, rest);
+            }
+        }
+        None
+    }
 
+    /// Looks up `rest`, which begins with a slash, in the directory `target` that the symbolic link `link` points to.
+    fn in_linked_directory(&self, link: &'a [u8], target: &[u8], rest: &[u8]) -> Option<RestoredFile<'a>> {
         let mut last = self.last_link.borrow_mut();
         if last.as_ref().is_none_or(|known| known.path != link) {
             *last = Some(FollowedLink { path: link, directory: self.packed_directory(link, target) });
@@ -208,7 +213,8 @@ impl<'a> Disk<'a> {
     fn is_wal_of_other(&self, path: &[u8], directory: &[u8]) -> bool {
         let owner = parent_path(parent_path(path));
         let is_data_directory = self.at(&inside(owner, "PG_VERSION")).is_some();
-        is_data_directory && owner != directory && parent_path(path) == inside(owner, "pg_wal")
+        let is_wal_of_owner = is_data_directory && parent_path(path) == inside(owner, "pg_wal");
+        is_wal_of_owner && owner != directory
     }
 }
 
@@ -318,9 +324,11 @@ fn last_before<'a>(
     path: &[u8],
     position: usize,
 ) -> Option<RestoredFile<'a>> {
+    // `order` is sorted by path and then by position, so the wanted file comes directly before `(path, position)`.
     let key = |position: usize| extracted.get(position).map(|found| (found.file.path, position));
     let end = order.partition_point(|other| key(*other) < Some((path, position)));
-    let last = extracted.get(*order.get(end.checked_sub(1)?)?)?;
+    let last_position = *order.get(end.checked_sub(1)?)?;
+    let last = extracted.get(last_position)?;
     (last.file.path == path).then_some(*last)
 }
 

@@ -1,5 +1,9 @@
 //! The probe `checksums` parses a checksum list, such as `SHA256SUMS`, an mtree specification, a BagIt manifest or
 //! PostgreSQL's `backup_manifest`. The resulting [`ChecksumList`] is compared with the files at the end of the archive.
+//!
+//! mtree is BSD's description of a directory tree. BagIt is a packaging format of libraries, which keeps its files in
+//! `data` and lists them in `manifest-ALGORITHM.txt`. PostgreSQL's manifest also names the part of the write-ahead log
+//! (WAL) that a restore needs. A *tablespace* is a directory in which PostgreSQL keeps tables outside its main one.
 
 use std::collections::BTreeSet;
 
@@ -59,7 +63,8 @@ pub struct ChecksumList {
     pub optional_suffixes: &'static [&'static str],
     /// Whether the list is expected to have a checksum for each file.
     pub digests: DigestNeed,
-    /// Whether the list and its data files must keep their names and their order, so that `pg_restore` can read them.
+    /// Whether the list is the table of contents of a dump by `pg_dump`. In a tar, `pg_restore` needs that list and its
+    /// data files under their original names and in their original order.
     pub is_ordered: bool,
     /// The ranges of PostgreSQL's WAL that a restore needs in addition to the files.
     pub wal_ranges: Vec<WalRange>,
@@ -210,6 +215,7 @@ impl ListProbe {
             if Mtree::is_start(line) && !matches!(parsed, ChecksumLine::File(_)) {
                 self.format = Format::Mtree(Mtree::default());
                 self.list.complete_directory = Some(self.directory.clone());
+                // Now that the format is known, read the same line again as mtree.
                 return self.read_line(line);
             }
             if parsed != ChecksumLine::Blank {
@@ -241,7 +247,7 @@ impl ListProbe {
             if self.line.len() <= self.max_line_bytes {
                 self.line.extend_from_slice(line);
             }
-            if piece.len() > line.len() {
+            if piece.ends_with(b"\n") {
                 self.end_line();
             }
         }
@@ -378,7 +384,9 @@ impl Probe for ListProbe {
         };
 
         let is_empty = files == 0 && self.list.unsupported == 0 && self.list.outside == 0;
-        if self.invalid_lines > 0 || (is_empty && !is_manifest) {
+        // A manifest has a checksum of its own, which already shows whether it has lost its entries.
+        let is_suspiciously_empty = is_empty && !is_manifest;
+        if self.invalid_lines > 0 || is_suspiciously_empty {
             // `sha256sum --check` tolerates invalid lines as long as one line is valid, so that case is only a warning.
             let is_partly_valid = files > 0 && !is_manifest;
             let message = match self.invalid_lines {

@@ -16,7 +16,6 @@ mod algorithm;
 mod archive_files;
 mod backup_manifest;
 mod comparison;
-
 mod disk;
 mod list;
 mod member;

@@ -101,7 +101,8 @@ impl Mtree {
             }
         }
 
-        // A name with a slash is a full path, and does not change the current directory.
+        // A name with a slash after its first byte, such as `./a/b`, is a full path. Any other name is relative to the
+        // current directory, and only such a name can change the current directory.
         let is_relative = !name.iter().skip(1).any(|byte| *byte == b'/');
         if kind == b"dir" && is_relative {
             if self.directories.len() >= MAX_DEPTH {
@@ -142,13 +143,13 @@ fn unescape(name: &[u8]) -> Vec<u8> {
             b'\\' | b'#' => Some(*letter),
             _ => None,
         });
-        let (decoded, used) = match (byte, octal, letter) {
+        let (decoded, escape_bytes) = match (byte, octal, letter) {
             (b'\\', Some(value), _) => (value, 3),
             (b'\\', None, Some(value)) => (value, 1),
             _ => (*byte, 0),
         };
         plain.push(decoded);
-        rest = after.get(used..).unwrap_or_default();
+        rest = after.get(escape_bytes..).unwrap_or_default();
     }
     plain
 }

@@ -1,4 +1,8 @@
 //! Records the files of an inner archive under the paths that they will have once it is extracted.
+//!
+//! The inner archive may be part of a PostgreSQL backup, such as `base.tar`. Two kinds of its files are therefore also
+//! parsed: *WAL segments*, which hold the write-ahead log, and *data files*, which here means the control and
+//! configuration files of the server.
 
 use std::sync::{Arc, OnceLock};
 
@@ -70,6 +74,7 @@ impl PackedFiles {
         }
     }
 
+    /// Starts the next member. Its content follows through [`Self::data`] and [`Self::end`].
     pub(crate) fn entry(&mut self, entry: &Entry<'_>) {
         self.current = None;
         self.wal = None;

@@ -27,14 +27,17 @@ impl Relocation<'_> {
     }
 }
 
-/// Returns the files of the list at `path` with corrected paths. Returns `None` if the paths need no correction, or if
-/// no correction finds any file.
+/// Returns the files of the list at `path` with corrected paths.
+///
+/// If even one listed file is where the list says, the paths are taken to be right, and the result is `None`. It is
+/// also `None` if every attempted correction fails.
 pub(super) fn relocated(path: &[u8], list: &ChecksumList, disk: &Disk<'_>) -> Option<FileTable> {
     if list.files.iter().any(|file| disk.at(file.path).is_some()) {
         return None;
     }
 
     let directory = parent_path(path);
+    // The parser has put the list's directory in front of each name. Remove it again, and convert Windows paths.
     let names: Vec<Cow<'_, [u8]>> =
         list.files.iter().map(|file| unix_name(below(file.path, directory).unwrap_or(file.path))).collect();
 

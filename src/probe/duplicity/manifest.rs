@@ -1,5 +1,7 @@
 //! Reads the list of volumes in a manifest of duplicity.
 //!
+//! Each run of duplicity writes a *backup set*. Its data is split into numbered *volumes*, which its manifest lists:
+//!
 //! ```text
 //! Hostname db1
 //! Localdir /srv

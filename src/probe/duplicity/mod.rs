@@ -5,7 +5,12 @@
 //! of each volume.
 //!
 //! The probe sees one file at a time. It expresses what each file provides and needs as definitions and references,
-//! which are matched by name at the end of the archive.
+//! which are matched by name at the end of the archive. For example, a manifest defines `backup of TIME`, and each
+//! volume of that set refers to this name. Two fields make a reference conditional:
+//!
+//! - With `parent`, the reference is checked only if another reference leads to that parent.
+//! - With `needed_after`, it is skipped if a full backup from that time or later exists. The manifest of each full
+//!   backup states its time in `full_up_to`.
 
 mod manifest;
 mod name;
@@ -77,10 +82,8 @@ impl DuplicityProbe {
     fn chain_evidence(file: &SetFile) -> Vec<Evidence> {
         let backup = format!("backup of {}", file.time.text);
         let signatures = format!("signatures of {}", file.time.text);
-        // An interrupted run leaves files without a manifest. Such files stop mattering after the next full backup. A
-        // reference with `needed_after: in_newest_chain` is therefore only checked if there is no later full backup.
-        let in_newest_chain = Some(file.time.number.saturating_add(1));
-        let needs_manifest = Reference { needed_after: in_newest_chain, ..reference("manifest", &backup) };
+        // An interrupted run leaves files without a manifest. Such files stop mattering after the next full backup.
+        let needs_manifest = only_in_newest_chain(file, reference("manifest", &backup));
 
         match file.role {
             FileRole::Manifest => {
@@ -88,8 +91,7 @@ impl DuplicityProbe {
                 // The next incremental backup needs all signatures.
                 let needs_signatures = Reference {
                     severity: Some(Severity::Warning),
-                    needed_after: in_newest_chain,
-                    ..reference("signature file", &signatures)
+                    ..only_in_newest_chain(file, reference("signature file", &signatures))
                 };
                 let mut evidence = vec![
                     Evidence::Definition(Definition { full_up_to, ..definition(&backup) }),
@@ -97,11 +99,13 @@ impl DuplicityProbe {
                 ];
                 if let Some(previous) = &file.previous {
                     let previous_backup = format!("backup of {}", previous.text);
-                    // duplicity leaves the last incremental set out of a restore if its signatures are missing.
+                    // duplicity leaves the last incremental set out of a restore if its signatures are missing. So this
+                    // set needs either its signatures or a later set. In turn, it is that later set for its
+                    // predecessor.
                     let needs_confirmation = reference("end of the chain", &confirmation_name(&file.time));
                     evidence.extend([
                         Evidence::Reference(reference("previous manifest", &previous_backup)),
-                        Evidence::Reference(Reference { needed_after: in_newest_chain, ..needs_confirmation }),
+                        Evidence::Reference(only_in_newest_chain(file, needs_confirmation)),
                         Evidence::Definition(definition(&confirmation_name(previous))),
                     ]);
                 }
@@ -126,8 +130,12 @@ impl DuplicityProbe {
         }
     }
 
-    /// Returns the evidence for [`Check::Files`]. A volume with data shows that its chain has files. An empty first
-    /// volume refers to the next set instead, which must then have files.
+    /// Returns the evidence for [`Check::Files`].
+    ///
+    /// A chain has files if any of its volumes has data. So if the full set of Monday is empty, it refers to `any
+    /// backup since Monday`, which the incremental set of Tuesday defines. If that set is empty as well, it passes the
+    /// demand on and refers to `any backup since Tuesday`. The last reference is broken only if the whole chain is
+    /// empty.
     fn files_evidence(&self, file: &SetFile) -> Vec<Evidence> {
         let since = |time: &BackupTime| format!("any backup since {}", time.text);
         let defined_name = since(file.previous.as_ref().unwrap_or(&file.time));
@@ -139,10 +147,7 @@ impl DuplicityProbe {
                 Evidence::Definition(definition(&defined_name)),
                 Evidence::Reference(Reference { parent: Some(defined_name), ..needs_files }),
             ],
-            (FileRole::Volume(1), None) => {
-                let in_newest_chain = Some(file.time.number.saturating_add(1));
-                vec![Evidence::Reference(Reference { needed_after: in_newest_chain, ..needs_files })]
-            }
+            (FileRole::Volume(1), None) => vec![Evidence::Reference(only_in_newest_chain(file, needs_files))],
             (FileRole::Manifest, None) => {
                 let full_up_to = Some(file.time.number);
                 vec![Evidence::Definition(Definition { full_up_to, ..definition("a full backup") })]
@@ -166,7 +171,8 @@ impl DuplicityProbe {
             return result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
         };
         let list = VolumeList::parse(text);
-        if text.len() >= MAX_MANIFEST_BYTES && !list.as_ref().is_ok_and(|list| list.has_end) {
+        let has_whole_list = list.as_ref().is_ok_and(|list| list.has_end);
+        if text.len() >= MAX_MANIFEST_BYTES && !has_whole_list {
             return result.add_fault(&code::LIMIT_REACHED, None, "the manifest lists too many volumes to check them");
         }
         match list {
@@ -197,9 +203,15 @@ impl DuplicityProbe {
     }
 }
 
-/// Activates the references that have `name` as their parent. A reference with a parent is only checked if something
-/// refers to that parent, so this defines `name` and refers to it. A missing or unreadable file never gets here. The
-/// references that depend on it then stay inactive, and cause no follow-up findings.
+/// Makes a reference of `file` apply only as long as there is no later full backup.
+fn only_in_newest_chain(file: &SetFile, reference: Reference) -> Reference {
+    Reference { needed_after: Some(file.time.number.saturating_add(1)), ..reference }
+}
+
+/// Activates the references that have `name` as their parent, by defining `name` and referring to it.
+///
+/// This avoids follow-up findings. For example, a volume activates the check of its own digest. If the volume is
+/// missing, that check stays inactive, so the volume is reported as missing but not also as having a wrong digest.
 fn enable_references_below(name: &str) -> [Evidence; 2] {
     [Evidence::Definition(definition(name)), Evidence::Reference(reference("file", name))]
 }

@@ -1,4 +1,7 @@
 //! The names that duplicity gives its files, such as `duplicity-inc.START.to.END.vol1.difftar.gpg`.
+//!
+//! Each run of duplicity writes a full or incremental *backup set*. The set has *volumes* with the data, a *manifest*
+//! that lists them, and *signatures*, which are the block checksums from which the next run computes its differences.
 
 /// The role of a file in its backup set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Reports alarms that were active when the snapshot was taken.
 //!
 //! etcd raises an alarm when it runs out of space or detects corruption, and then refuses writes. The alarm is stored
-//! in the database, so it is still active after a restore.
+//! in the database's bucket (table) `alarm`, so it is still active after a restore.
 
 use veritar_core::code::{self, Severity};
 

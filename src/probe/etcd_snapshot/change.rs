@@ -1,4 +1,4 @@
-//! Parses the records of the bucket `key`.
+//! Parses the records of the bucket `key`, the table of the database in which etcd keeps the history of all its keys.
 //!
 //! Each record describes one change: a put or a deletion of an etcd key. The record is stored under the revision of the
 //! change, and its value is a `KeyValue` protobuf message that names the etcd key.
@@ -13,8 +13,8 @@ use crate::protobuf::{ProtobufFields, push_varint};
 const REVISION_BYTES: usize = 17;
 /// The revision of a deletion has this suffix, for "tombstone".
 const DELETION_MARK: &[u8] = b"t";
-/// Only the start of each record is read. The version comes after the name of the key, so it may be out of reach if the
-/// name is longer than this.
+/// Only the first 512 bytes of each record are read, and the version comes after the name of the key. After a longer
+/// name than this, the version might be cut off, so such a key is treated as unknown.
 const MAX_NAME_BYTES: usize = 450;
 
 /// Identifies a change. `main` counts the write transactions, and `sub` counts the changes within one transaction.
@@ -35,8 +35,12 @@ impl Revision {
         let (separator, sub) = rest.split_first()?;
         let sub = u64::from_be_bytes(sub.try_into().ok()?);
         let revision = Self { main: u64::from_be_bytes(*main), sub: u32::try_from(sub).ok()? };
-        let is_valid = *separator == b'_' && (mark.is_empty() || mark == DELETION_MARK) && revision.main > 0;
-        is_valid.then_some((revision, mark == DELETION_MARK))
+        let is_deletion = mark == DELETION_MARK;
+        let is_well_formed = *separator == b'_' && (mark.is_empty() || is_deletion);
+        if !is_well_formed || revision.main == 0 {
+            return None;
+        }
+        Some((revision, is_deletion))
     }
 
     fn is_followed_by(self, next: Self) -> bool {
@@ -48,7 +52,8 @@ impl Revision {
     }
 
     /// If there is a gap between this revision and `next`, returns the last main revision that lacks a change.
-    /// Otherwise, returns 0.
+    /// Otherwise, returns 0. Written as `main.sub`, the result for 5.0 and 8.0 is 7. For 5.0 and 8.2 it is 8, because
+    /// 8.0 and 8.1 are missing.
     pub(super) fn missing_before(self, next: Self) -> u64 {
         if self.is_followed_by(next) {
             0
@@ -90,7 +95,7 @@ impl KeyChange {
         if record.is_truncated {
             return Some(change);
         }
-        // A deletion only names its key.
+        // The record of a put repeats its revision, while that of a deletion has only the name of the key.
         if !is_deletion && record.revision != revision.main {
             return None;
         }

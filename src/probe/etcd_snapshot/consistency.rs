@@ -1,4 +1,8 @@
 //! Checks that the buckets of a snapshot are consistent with each other.
+//!
+//! A *bucket* is a table of the database. The bucket `key` has one record for each change, stored under its *revision*
+//! number. A *compaction* removes old changes up to a revision. The bucket `meta` records that revision, and also the
+//! `consistent_index`, which says how much of the cluster's log has been applied to the database.
 
 use veritar_core::code;
 
@@ -34,12 +38,13 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
 
     alarm::check(database, result);
 
-    // The values of `meta` are normally in the root page, whose values are always kept. If that page was split, the
-    // reader may have dropped them, and the remaining checks are impossible.
-    if database.value(META, CONSISTENT_INDEX).is_none() && database.has_dropped_values() {
+    // The remaining checks need the values of `meta`. If the reader had to drop values to save memory, they may have
+    // been among them, and their absence proves nothing.
+    let lacks_index = database.value(META, CONSISTENT_INDEX).is_none();
+    if lacks_index && database.has_dropped_values() {
         return;
     }
-    if key_bucket.keys > 0 && database.value(META, CONSISTENT_INDEX).is_none() {
+    if lacks_index && key_bucket.keys > 0 {
         result.add_fault(&code::ETCD_INCONSISTENT, None, "`consistent_index` is missing, although there are keys");
     }
     check_history(database, key_bucket.summary, result);
@@ -57,7 +62,7 @@ fn check_required_buckets(database: &Database<'_, Revisions>, result: &mut Probe
     }
 }
 
-/// Reports changes that are missing although no compaction can have removed them.
+/// Reports missing changes that are newer than the last compaction.
 fn check_history(database: &Database<'_, Revisions>, revisions: Revisions, result: &mut ProbeResult) {
     let compactions = [SCHEDULED_COMPACTION, FINISHED_COMPACTION];
     let compactions = compactions.iter().filter_map(|key| main_revision(database.value(META, *key)?));

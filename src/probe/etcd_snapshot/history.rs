@@ -1,8 +1,8 @@
 //! Finds missing changes by following the history of each key.
 //!
-//! A compaction removes old changes, so gaps in the revisions before it prove nothing. However, a compaction keeps the
-//! latest version of every key that is not deleted. So for each later change, the previous version of its key must
-//! still exist.
+//! etcd numbers all changes with a global *revision*, and the changes of each key with a *version*. A *compaction*
+//! removes old changes, so gaps in the revisions before it prove nothing. However, it keeps the latest version of every
+//! live key. So if a change after the compaction writes version 5 of a key, version 4 must still exist.
 
 use veritar_core::{code, to_u64};
 
@@ -60,18 +60,21 @@ impl History {
             self.live_keys = self.live_keys.saturating_add(to_u64(changes.len()));
             return;
         }
-        let mut previous = 0;
+        let mut previous_version = 0;
         for change in changes {
             let revision = change.revision();
             // A key starts at version 1, and each put increments it. A deletion has version 0.
             let is_creation = change.version == 1;
-            let follows = previous > 0 && (change.version == 0 || change.version.checked_sub(1) == Some(previous));
+            let is_deletion = change.version == 0;
+            let is_next_version = change.version.checked_sub(1) == Some(previous_version);
+            let key_exists = previous_version > 0;
+            let has_previous = key_exists && (is_deletion || is_next_version);
             let needs_previous = !is_creation && revision.main > compacted;
-            if needs_previous && !follows {
+            if needs_previous && !has_previous {
                 let earliest = self.without_previous.unwrap_or(revision).min(revision);
                 self.without_previous = Some(earliest);
             }
-            previous = change.version;
+            previous_version = change.version;
         }
         if last.version > 0 {
             self.live_keys = self.live_keys.saturating_add(1);

@@ -1,7 +1,7 @@
 //! The probe `etcd-increment` checks the snapshots that the tool etcd-backup-restore writes.
 //!
-//! They are named `Full-0-LAST-TIME` or `Incr-FIRST-LAST-TIME`, where `FIRST` and `LAST` are the revisions that they
-//! contain. A restore needs the latest full snapshot and all incremental snapshots after it.
+//! They are named `Full-0-LAST-TIME` or `Incr-FIRST-LAST-TIME`, where `FIRST` and `LAST` are the revisions (numbered
+//! changes) that they contain. A restore needs the latest full snapshot and all incremental snapshots after it.
 
 use veritar_core::{base_name, code};
 
@@ -72,6 +72,8 @@ impl SnapshotName {
         parts.next().is_none().then_some(Self { is_full, compression, first, last })
     }
 
+    /// Links the snapshot into its chain. `Incr-36-40` provides the name `revision 40` and needs `revision 35`, unless
+    /// a full snapshot already contains revision 36.
     fn evidence(&self) -> Vec<Evidence> {
         let name = |revision: u64| format!("revision {revision}");
         let full_up_to = self.is_full.then_some(self.last);
@@ -93,7 +95,7 @@ impl SnapshotName {
 struct IncrementProbe {
     name: Option<SnapshotName>,
     end: LastBytes,
-    /// Decompresses and checks a snapshot in zlib or LZW format, which veritar's envelope does not decode.
+    /// Decompresses and checks a snapshot in zlib or LZW format, which the `envelope` crate does not decode.
     decoder: Option<Box<dyn Probe>>,
 }
 

@@ -1,7 +1,7 @@
 //! Finds missing namespaces in the etcd database of a Kubernetes cluster.
 //!
-//! If a namespace has objects, its own key must exist. Unlike the checks of revisions, this can reveal a key that was
-//! lost from the compacted part of the history.
+//! If a namespace has objects, the key of the namespace itself must exist. The other checks look for gaps in etcd's
+//! history of changes, which has legitimate gaps in its older part. This check can reveal a lost key even there.
 
 const NAMESPACES: &[u8] = b"/registry/namespaces/";
 
@@ -64,7 +64,7 @@ impl Namespaces {
     /// Returns a permanent namespace that has objects but does not exist. `self` must be the combined flags of all live
     /// keys.
     pub(super) fn missing(self) -> Option<&'static str> {
-        // The API server can keep all namespaces in another etcd (`--etcd-servers-overrides`).
+        // If there is no namespace at all, the API server may keep them in another etcd (`--etcd-servers-overrides`).
         if self.0 & Self::ANY == 0 {
             return None;
         }

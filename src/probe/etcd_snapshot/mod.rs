@@ -29,7 +29,7 @@ pub(crate) use trailer::TrailerProbe;
 const DIGEST_BYTES: u64 = 32;
 /// The size of a database is a multiple of this. If a file is 32 bytes longer than such a multiple, etcd concludes that
 /// a digest is appended.
-const SECTOR_BYTES: u64 = 512;
+pub(crate) const SECTOR_BYTES: u64 = 512;
 
 /// etcd creates these buckets whenever it starts. The constants below are bucket IDs: positions in this list, counted
 /// from 1.
@@ -124,6 +124,7 @@ impl LastBytes {
         if let Some(last) = bytes.last_chunk() {
             self.digest = *last;
         } else {
+            // The piece is shorter than a digest. Move the kept bytes to the front, and put the piece at the end.
             self.digest.rotate_left(bytes.len());
             for (to, from) in self.digest.iter_mut().rev().zip(bytes.iter().rev()) {
                 *to = *from;
@@ -163,9 +164,8 @@ impl Probe for EtcdSnapshotProbe {
         let has_no_buckets_of_etcd = |database: &Database<'_, Revisions>| {
             database.is_complete && [KEY, MEMBERS, CLUSTER].into_iter().all(|id| database.bucket(id).is_none())
         };
-        let is_from_other_program = result.faults().is_empty()
-            && size.is_multiple_of(SECTOR_BYTES)
-            && database.as_ref().is_some_and(has_no_buckets_of_etcd);
+        let is_intact_without_digest = result.faults().is_empty() && size.is_multiple_of(SECTOR_BYTES);
+        let is_from_other_program = is_intact_without_digest && database.as_ref().is_some_and(has_no_buckets_of_etcd);
         result.add_fact("writer", if is_from_other_program { "other" } else { "etcd" });
 
         if self.has_digest && size > 0 {
@@ -173,7 +173,8 @@ impl Probe for EtcdSnapshotProbe {
         }
         if let Some(database) = database {
             add_facts(&database, &mut result);
-            consistency::check(&database, result.expected_digest.is_some(), &mut result);
+            let is_snapshot = result.expected_digest.is_some();
+            consistency::check(&database, is_snapshot, &mut result);
             self.check_keys(&database, &mut result);
         }
         result
@@ -201,10 +202,11 @@ impl EtcdSnapshotProbe {
 
     /// Enforces the setting `min-keys`.
     fn check_keys(&self, database: &Database<'_, Revisions>, result: &mut ProbeResult) {
-        if self.min_keys == 0 || !database.is_complete || database.bucket(KEY).is_none() {
+        let can_count_keys = database.is_complete && database.bucket(KEY).is_some();
+        if self.min_keys == 0 || !can_count_keys {
             return;
         }
-        // The number of live keys does not depend on the last compaction, so any revision can be passed for it.
+        // The second argument only affects the search for missing changes, whose result is not used here.
         let Some(History { live_keys: keys, .. }) = History::read(database, u64::MAX) else { return };
         result.add_fact("live-keys", keys.to_string());
         if keys < self.min_keys {
@@ -235,13 +237,11 @@ fn add_facts(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
             }
         }
     }
-    for (fact, bucket, key) in
-        [("cluster-version", CLUSTER, CLUSTER_VERSION), ("storage-version", META, STORAGE_VERSION)]
-    {
-        let version = database.value(bucket, key).filter(|value| is_version(value));
-        if let Some(version) = version.and_then(|value| std::str::from_utf8(value).ok()) {
-            result.add_fact(fact, version);
-        }
+    if let Some(version) = database.value(CLUSTER, CLUSTER_VERSION).and_then(version) {
+        result.add_fact("cluster-version", version);
+    }
+    if let Some(version) = database.value(META, STORAGE_VERSION).and_then(version) {
+        result.add_fact("storage-version", version);
     }
 }
 
@@ -250,6 +250,9 @@ fn number(value: &[u8]) -> Option<u64> {
     value.try_into().ok().map(u64::from_be_bytes)
 }
 
-fn is_version(value: &[u8]) -> bool {
-    !value.is_empty() && value.iter().all(|byte| byte.is_ascii_alphanumeric() || b".-+".contains(byte))
+/// Returns the value as text if it looks like a version, such as `3.5.0`.
+fn version(value: &[u8]) -> Option<&str> {
+    let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-+".contains(byte);
+    let is_version = !value.is_empty() && value.iter().all(is_allowed);
+    if is_version { std::str::from_utf8(value).ok() } else { None }
 }

@@ -1,6 +1,9 @@
 //! Finds gaps in the bucket `key`. Its keys are revisions: each write transaction of etcd takes the next main revision,
 //! and numbers its changes from 0. Gaps are only legitimate after a compaction, which removes old changes up to a given
 //! revision.
+//!
+//! A *bucket* is a table of etcd's bbolt database. While a page streams past, its bucket is still unknown. So the keys
+//! of every page are summarised in the same way, and the summary also covers what the bucket `alarm` needs.
 
 use super::alarm::Alarms;
 use super::change::{KeyChange, Revision};
@@ -47,6 +50,7 @@ impl KeySummary for Revisions {
     }
 
     fn append(&mut self, next: Self) {
+        // These two are combined first, because `*self = next` below would overwrite them.
         let has_other_keys = self.has_other_keys || next.has_other_keys;
         let alarms = self.alarms.or(next.alarms);
         if self.is_empty() {

@@ -1,5 +1,5 @@
-//! Verifies the SHA-256 at the end of a compressed snapshot. The probes here hash the content themselves, because the
-//! caller's digest covers the compressed bytes.
+//! Verifies the SHA-256 at the end of a compressed snapshot. The SHA-256 that veritar computes for every member is of
+//! no use for that, because it covers the compressed bytes. The probes here therefore hash the content themselves.
 
 use flate2::{Decompress, FlushDecompress, Status};
 use sha2::{Digest as _, Sha256};

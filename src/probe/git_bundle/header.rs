@@ -22,7 +22,8 @@ const MAX_TIPS: usize = 1 << 20;
 pub(super) struct Tip {
     /// The offset in the bundle of the first reference to the object.
     pub(super) offset: u64,
-    /// Whether the object must be a commit. References other than branches may also point to files and directories.
+    /// Whether a branch points to the object, which must then be a commit.
+    /// Other references, such as tags, may also point to files and directories.
     pub(super) is_branch: bool,
 }
 
@@ -30,6 +31,7 @@ pub(super) struct Tip {
 pub(super) struct BundleHeader {
     /// The version of the bundle format, or 0 until the signature line has been read.
     pub(super) version: u8,
+    /// The algorithm of object names. Git names each object by the digest of its content.
     pub(super) format: ChecksumAlgorithm,
     pub(super) references: u64,
     pub(super) prerequisites: u64,

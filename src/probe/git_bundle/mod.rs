@@ -9,8 +9,8 @@
 //! `git bundle verify` reads only the header, and the checksum covers only the pack. This probe therefore detects a
 //! damaged reference by searching the pack for the object that the reference points to.
 //!
-//! An incremental bundle needs the previous bundle. Gitaly numbers its bundles, so a `[[reference]]` rule can check
-//! that none is missing.
+//! An incremental bundle needs the previous bundle. Gitaly, the Git server of GitLab, numbers its bundles, so a
+//! `[[reference]]` rule can check that none is missing.
 
 mod encoding;
 mod header;
@@ -133,8 +133,9 @@ fn missing_objects_fault(header: &BundleHeader, outcome: SearchOutcome) -> Optio
         SearchOutcome::Complete => None,
         SearchOutcome::MissingParents => Some(fault("parents of its commits: it was written from a shallow clone")),
         SearchOutcome::Missing { count, name, offset, is_certain } => {
-            // Programs other than Git may leave out objects that the previous bundle has.
-            let severity = if is_certain && header.prerequisites == 0 { None } else { Some(Severity::Warning) };
+            // Programs other than Git may leave objects out of an incremental bundle if the previous bundle has them.
+            let is_incremental = header.prerequisites > 0;
+            let severity = if is_certain && !is_incremental { None } else { Some(Severity::Warning) };
             let more = if count > 1 { format!(", and {} more", count.saturating_sub(1)) } else { String::new() };
             let missing = format!("the object {} that a reference names{more}", hex(&name));
             Some(ContentFault { severity, offset: Some(offset), ..fault(&missing) })
@@ -155,8 +156,11 @@ impl NumberedBundle {
         let mut parts = path.rsplitn(3, |byte| *byte == b'/');
         let name = parts.next()?;
         let number = std::str::from_utf8(name.strip_suffix(b".bundle")?).ok()?.parse().ok()?;
-        let repository = parts.nth(1)?.to_vec();
-        (Self::name(number).as_bytes() == name).then_some(Self { repository, number })
+        let _backup = parts.next()?;
+        let repository = parts.next()?.to_vec();
+        // Gitaly pads the number to three digits, so `2.bundle` is not one of its names.
+        let is_gitaly_name = Self::name(number).as_bytes() == name;
+        is_gitaly_name.then_some(Self { repository, number })
     }
 
     fn name(number: u16) -> String {

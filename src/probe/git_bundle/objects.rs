@@ -1,7 +1,8 @@
 //! Searches a pack for the objects that the references of a bundle point to.
 //!
 //! A pack does not store object names. The name of an object is the digest of its content, so the search has to
-//! decompress and hash each object. An object may be a delta to an earlier one, so the most recent objects are cached.
+//! decompress and hash each object. An object may be stored as a *delta*, which lists its differences from an earlier
+//! object, its *base*. The most recent objects are therefore cached.
 //!
 //! Git writes the referenced objects first, followed by all other commits. The search stops once it has found them.
 
@@ -18,8 +19,8 @@ use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 const MAX_KEPT_BYTES: usize = 32 << 20;
 /// Larger objects are not kept.
 const MAX_OBJECT_BYTES: u64 = 1 << 20;
-/// The search gives up when the decompressed objects exceed `MAX_RATIO * pack size + RATIO_AFTER_BYTES`. The limit is
-/// relative because an archive can hold thousands of small bundles.
+/// The search gives up when the decompressed objects exceed `MAX_RATIO * pack size + RATIO_AFTER_BYTES`. A large
+/// fixed allowance would not bound the work, because an archive can hold thousands of small bundles.
 const MAX_RATIO: u64 = 100;
 const RATIO_AFTER_BYTES: u64 = 16 << 20;
 /// The most commits whose parents are searched for. Each takes about 20 bytes of memory. Linux has 1.4 million.
@@ -48,7 +49,8 @@ pub(super) enum SearchOutcome {
 pub(super) struct ObjectSearch {
     format: ChecksumAlgorithm,
     wanted: HashMap<Vec<u8>, Tip>,
-    /// `None` if the pack is allowed to lack parents, or if some commits could not be read.
+    /// The state of the search for parent commits. It is `None` if that search is off, because the pack is allowed to
+    /// lack parents or because some commits could not be read.
     history: Option<History>,
     /// The number of objects that have not been read yet.
     remaining: u32,
@@ -92,6 +94,7 @@ struct OpenObject {
 struct Bases {
     objects: VecDeque<KeptObject>,
     bytes: usize,
+    /// The offset of the newest object that was dropped to make room, or 0 if none was.
     last_dropped_offset: u64,
 }
 
@@ -192,20 +195,21 @@ impl ObjectSearch {
         self.remaining == 0 || self.is_malformed || has_found_all
     }
 
-    /// Takes the next bytes of the pack.
+    /// Takes the next bytes of the pack. The header of each object is read byte by byte, and its content in pieces.
     pub(super) fn update(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
         while !self.is_finished()
             && let Some((first, later)) = rest.split_first()
         {
-            let next = match self.object.take() {
+            let unread = match self.object.take() {
                 None => self.read_header(*first).map(|()| later),
                 Some(object) => self.read_content(object, rest),
             };
-            self.is_malformed = next.is_none();
-            let next = next.unwrap_or_default();
-            self.offset = self.offset.saturating_add(to_u64(rest.len().saturating_sub(next.len())));
-            rest = next;
+            self.is_malformed = unread.is_none();
+            let unread = unread.unwrap_or_default();
+            let consumed = rest.len().saturating_sub(unread.len());
+            self.offset = self.offset.saturating_add(to_u64(consumed));
+            rest = unread;
         }
         if self.is_finished() {
             self.commits = Bases::default();
@@ -230,6 +234,7 @@ impl ObjectSearch {
     fn open(&mut self, header: &ObjectHeader) -> Option<OpenObject> {
         self.object_bytes = self.object_bytes.saturating_add(header.size);
         if self.object_bytes > self.offset.saturating_mul(MAX_RATIO).saturating_add(RATIO_AFTER_BYTES) {
+            // Give up. The objects that stay unread may be commits, so nothing will be reported as missing.
             self.has_unknown_commits = true;
             self.remaining = 0;
         }
@@ -351,8 +356,8 @@ impl ObjectSearch {
         bases.add(KeptObject { offset: self.start, kind, content });
     }
 
-    /// Returns the outcome for a pack that begins at `pack_offset` in the bundle and has a correct checksum. The error
-    /// is the offset of an invalid object in the bundle.
+    /// Returns the outcome. Call it only after the checksum of the pack was verified. If the pack has an invalid
+    /// object, the error is the offset of that object in the bundle, in which the pack begins at `pack_offset`.
     pub(super) fn finish(self, pack_offset: u64) -> Result<SearchOutcome, u64> {
         if self.is_malformed || !self.is_finished() {
             return Err(pack_offset.saturating_add(self.start));
@@ -363,8 +368,8 @@ impl ObjectSearch {
         }
 
         let count = self.wanted.len();
-        // A wanted object could be one of the files without a computed name. But a branch points to a commit, and the
-        // names of all commits are known.
+        // If the names of some files were not computed, a wanted object could be one of those files. That is impossible
+        // for a branch: it points to a commit, and at this point the names of all commits are known.
         let is_certain = !self.has_unknown_files || self.wanted.values().any(|tip| tip.is_branch);
         let lacks_parents = self.history.is_some_and(|history| !history.missing.is_empty());
         Ok(match self.wanted.into_iter().min_by_key(|(_, tip)| tip.offset) {

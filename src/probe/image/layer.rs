@@ -4,6 +4,10 @@
 //! the same way as other files, so a member may turn out not to be a layer. Its faults are therefore only reported at
 //! the end, and only if an image refers to it.
 //!
+//! The `envelope` crate uses the word "layer" for something else: its [`Layer`] and [`LayerReport`] stand for one
+//! compression format, such as the gzip around an image layer. The [`Budget`] limits the total work for all inner
+//! archives, including image layers.
+//!
 //! ```text
 //! update ──► queue ──► thread: open_in_parallel ──► SHA-256 ──► walk_tar ──► LayerContent
 //! ```
@@ -199,8 +203,8 @@ impl LayerReader {
         if self.threads == 1 {
             self.layer.wait();
         }
-        // The layer may still be unpacking. The budget gets a function that waits for the layer. It can then charge the
-        // work at the same point, whatever the number of threads is.
+        // The layer may still be unpacking, so its amount of work is not final. The budget must run out at the same
+        // member whatever the number of threads is, so it gets a function with which it can wait for the final amount.
         let layer = Arc::clone(&self.layer);
         self.limits.budget().continue_in_background(move || _ = layer.wait());
         self.layer
@@ -238,8 +242,9 @@ static TAKEN_SLOTS: Mutex<usize> = Mutex::new(0);
 static SLOT_FREED: Condvar = Condvar::new();
 
 impl ThreadSlot {
-    /// Waits until fewer than `slots` are taken. This cannot deadlock, because no holder of a slot waits for the
-    /// caller. A holder either has all its content already, or receives it from another thread.
+    /// Waits until fewer than `slots` are taken. This cannot deadlock, because the threads that hold the slots can
+    /// finish without the caller. Each unpacks either an earlier layer, which it has fully received, or a layer of
+    /// another archive, which another thread feeds.
     fn take(slots: usize) -> Self {
         let taken = TAKEN_SLOTS.lock().unwrap_or_else(PoisonError::into_inner);
         let mut taken = SLOT_FREED.wait_while(taken, |taken| *taken >= slots).unwrap_or_else(PoisonError::into_inner);
@@ -284,22 +289,22 @@ fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerConte
         return LayerContent::unread("raise --limit nested-archives=1".to_owned());
     }
     let mut members = LayerMembers::default();
-    let (digest, layers) = match read(queue, limits, threads, &mut members) {
+    let (digest, reports) = match read(queue, limits, threads, &mut members) {
         Ok(read) => read,
         Err(error) => return LayerContent::unread(error.to_string()),
     };
 
-    // `layers` are the envelope's reports on the compression of this image layer, one for each format.
-    let mut findings = layers.iter().flat_map(|layer| &layer.findings);
+    let mut findings = reports.iter().flat_map(|report| &report.findings);
     let first_error = findings.find(|finding| finding.severity == Severity::Error);
     let decoding_fault = first_error.map(|finding| {
+        // Damage gets the code for broken images. Other findings, such as a limit that was reached, keep their code.
         let code = if finding.code.on_error == OnError::Fail { &code::IMAGE_LAYERS } else { finding.code };
         (code, finding.message.clone())
     });
 
-    let formats: Vec<Format> = layers.iter().map(|layer| layer.format).collect();
+    let formats: Vec<Format> = reports.iter().map(|report| report.format).collect();
     let compression = formats.iter().map(|format| format.as_str()).collect::<Vec<_>>().join(" around ");
-    let (refusal, containerd_refusal) = match formats.as_slice() {
+    let (common_refusal, containerd_refusal) = match formats.as_slice() {
         [] | [Format::Gzip | Format::Zstd] => (None, None),
         [Format::Xz | Format::Bzip2] => {
             (None, Some(format!("containerd does not decode {compression}, only Docker does")))
@@ -307,9 +312,9 @@ fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerConte
         _ => (Some(format!("engines do not decode {compression}")), None),
     };
 
-    let damage = refusal.or(members.damage.take());
+    let damage = common_refusal.or(members.damage.take());
     let fault = decoding_fault.or(damage.map(|message| (&code::IMAGE_LAYERS, message)));
-    let digest = if is_complete(&layers) { digest } else { TarDigest::Unknown };
+    let digest = if is_complete(&reports) { digest } else { TarDigest::Unknown };
     LayerContent {
         digest,
         fault,
@@ -337,7 +342,8 @@ fn read(
         BufferedSource::new(HashingStream { layer: stack.layer, sha256, budget: limits.budget().clone(), bytes: 0 });
 
     // An empty layer consists of zeros, and has no members to walk.
-    if source.peek(TAR_BLOCK_BYTES)?.iter().take(TAR_BLOCK_BYTES).any(|byte| *byte != 0) {
+    let is_empty = source.peek(TAR_BLOCK_BYTES)?.iter().take(TAR_BLOCK_BYTES).all(|byte| *byte == 0);
+    if !is_empty {
         if let Some((_, message)) = detect_non_tar(&mut source)? {
             members.damage = Some(format!("it is no tar; {message}"));
         } else {

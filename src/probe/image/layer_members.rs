@@ -1,6 +1,8 @@
 //! Looks for the members of a layer that engines refuse.
 //!
-//! Docker and containerd both read a layer with Go's `archive/tar`, and stop at its first end-of-archive marker.
+//! A container image is a stack of tars, its *layers*. An *engine* unpacks each one on top of the *lower* layers. The
+//! engines Docker and containerd both read a layer with Go's `archive/tar`, and stop at its first end-of-archive
+//! marker.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -24,7 +26,8 @@ const OTHER_KIND: [u8; 1] = [1];
 
 /// The names of the files in a layer, to check hard links across layers.
 ///
-/// Only the last component of each path is compared, because any layer may replace a directory with a symbolic link.
+/// Only the last component of each path is compared, because a layer may replace a directory with a symbolic link. For
+/// example, a hard link to `bin/sh` may be satisfied by `usr/bin/sh`.
 #[derive(Debug, Clone, Default)]
 pub struct FileNames {
     /// The sorted hashes of the last components of all paths.
@@ -60,6 +63,7 @@ pub(super) struct LayerMembers {
     missing_bytes: u64,
     /// The offset in the tar after the last content byte that was read.
     content_end: u64,
+    /// The message about a truncated tar. [`Self::finish`] decides whether it counts as damage.
     truncation: Option<String>,
     /// Why no engine can unpack the layer.
     pub(super) damage: Option<String>,

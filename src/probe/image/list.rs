@@ -23,6 +23,15 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     })
 };
 
+// JSON pointers into the configuration of an image.
+const ROOTFS_TYPE: &str = "/rootfs/type";
+const DIFF_IDS: &str = "/rootfs/diff_ids/*";
+
+// JSON pointers into the list for `docker load`. The first `*` matches each image.
+const CONFIG: &str = "/*/Config";
+const LAYERS: &str = "/*/Layers/*";
+const NAMES: &str = "/*/RepoTags/*";
+
 /// An image in the list.
 #[derive(Default)]
 struct ListedImage {
@@ -58,7 +67,8 @@ fn check_list(content: &[u8], path: &str, result: &mut ProbeResult) {
         result.add_fault(&code::IMAGE_LAYERS, None, message);
     }
 
-    // In an OCI image layout, configurations and layers are identified by their digests instead of their paths.
+    // Newer versions of Docker save an OCI image layout, which stores each part as `blobs/sha256/DIGEST`. Such parts
+    // are named by their digests instead of their paths, and these names are only valid within the layout's directory.
     let is_oci_layout = images.iter().any(|image| blob_name(&image.config).is_some());
     let namespace = if is_oci_layout { parent_path_str(path) } else { "" };
     let name = |name: String| blob_name(&name).unwrap_or(name);
@@ -79,21 +89,23 @@ fn blob_name(path: &str) -> Option<String> {
     parse_digest(digest.as_bytes()).map(|digest| format!("sha256:{digest}"))
 }
 
-/// Calls `on_value` for each value that matches one of the JSON `pointers`. Its arguments are the index of the pointer,
+/// Calls `on_value` for each value that matches one of the JSON `pointers`. Its arguments are that pointer,
 /// the position of the value at each level of the document, and the value.
-fn read_json(content: &[u8], pointers: &[&str], on_value: &mut dyn FnMut(usize, &[usize], JsonValue<'_>)) {
-    let pointers: Vec<JsonPointer> = pointers.iter().filter_map(|pointer| JsonPointer::parse(pointer).ok()).collect();
-    read_values(content, &pointers, &mut ProbeResult::default(), &mut |index, positions, value| {
-        on_value(index, positions, value);
+fn read_json(content: &[u8], pointers: &[&str], on_value: &mut dyn FnMut(&str, &[usize], JsonValue<'_>)) {
+    let parsed: Vec<JsonPointer> = pointers.iter().filter_map(|pointer| JsonPointer::parse(pointer).ok()).collect();
+    read_values(content, &parsed, &mut ProbeResult::default(), &mut |index, positions, value| {
+        if let Some(pointer) = pointers.get(index) {
+            on_value(pointer, positions, value);
+        }
     });
 }
 
 /// Returns the SHA-256 of each uncompressed layer (its diff ID), if `content` is the configuration of an image.
 pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
     let (mut diff_ids, mut is_image) = (Vec::new(), false);
-    read_json(content, &["/rootfs/type", "/rootfs/diff_ids/*"], &mut |index, _, value| match (index, value) {
-        (0, JsonValue::String("layers")) => is_image = true,
-        (1, JsonValue::String(digest)) => {
+    read_json(content, &[ROOTFS_TYPE, DIFF_IDS], &mut |pointer, _, value| match (pointer, value) {
+        (ROOTFS_TYPE, JsonValue::String("layers")) => is_image = true,
+        (DIFF_IDS, JsonValue::String(digest)) => {
             let digest = digest.strip_prefix("sha256:").and_then(|digest| parse_digest(digest.as_bytes()));
             diff_ids.push(digest.map(digest_bytes));
         }
@@ -108,12 +120,12 @@ pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
 
 fn listed_images(content: &[u8]) -> Vec<ListedImage> {
     let mut images: BTreeMap<usize, ListedImage> = BTreeMap::new();
-    read_json(content, &["/*/Config", "/*/Layers/*", "/*/RepoTags/*"], &mut |index, positions, value| {
+    read_json(content, &[CONFIG, LAYERS, NAMES], &mut |pointer, positions, value| {
         let image = images.entry(positions.first().copied().unwrap_or_default()).or_default();
-        match (index, value) {
-            (0, JsonValue::String(config)) => config.clone_into(&mut image.config),
-            (1, JsonValue::String(layer)) => image.layers.push(layer.to_owned()),
-            (_, JsonValue::String(name)) => image.names.push(name.to_owned()),
+        match (pointer, value) {
+            (CONFIG, JsonValue::String(config)) => config.clone_into(&mut image.config),
+            (LAYERS, JsonValue::String(layer)) => image.layers.push(layer.to_owned()),
+            (NAMES, JsonValue::String(name)) => image.names.push(name.to_owned()),
             _ => {}
         }
     });

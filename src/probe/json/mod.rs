@@ -3,6 +3,9 @@
 //!
 //! Rules select values with JSON pointers, so this module knows nothing about specific products. Messages never quote
 //! values, because they may be secrets.
+//!
+//! For example, `refers = "layer=/layers/*/digest"` makes the digest of each layer a *reference* with the *role*
+//! `layer`. Another member must *define* that digest as its name, and messages use the role to say what is missing.
 
 mod pointer;
 mod read;
@@ -20,7 +23,8 @@ use crate::kind::{ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;
 use crate::settings::has_word;
 
-/// Maximum number of references in one document. They take more memory here than in the reference graph.
+/// The maximum number of references in one document. It applies even if `--limit references` is higher, because this
+/// module stores a reference less compactly than the reference graph does.
 const MAX_REFERENCES: u64 = 1_000_000;
 
 /// A longer string is not accepted as a name or a fact.
@@ -95,7 +99,8 @@ enum Purpose {
 struct ReferenceId {
     /// The position of the pointer in the setting.
     index: usize,
-    /// The depth of the element that the pointer's last `*` matches. Values in the same element form one reference.
+    /// The number of steps up to and including the pointer's last `*`, which is 2 for `/layers/*/digest`. Values whose
+    /// paths agree in these steps, such as `/layers/3/digest` and `/layers/3/size`, form one reference.
     depth: usize,
 }
 
@@ -293,8 +298,8 @@ impl UniqueValue {
             "" => ("content".to_owned(), document),
             pointer => (format!("value at {}", escaped_short(pointer.as_bytes())), self.text.as_bytes()),
         };
-        // Two definitions clash if both their name and their namespace are equal. The value may be a secret, and
-        // messages show the name. So the value is not part of the name, and its hash is part of the namespace.
+        // Two documents with the same value must yield the same name and namespace, so that they clash. Messages show
+        // the name, and the value may be a secret. The value therefore goes into the namespace, as a hash.
         let namespace = [directory, b"\0", blake3::hash(value).as_bytes()].concat();
         Definition { name, namespace, is_unique: true, ..Definition::default() }
     }
@@ -380,8 +385,8 @@ impl FoundValues {
         }
     }
 
-    /// Converts a scalar to text. Returns `None` for null and for an empty string, and also sets `unexpected` for a
-    /// value that cannot be converted.
+    /// Converts a scalar to text. Null and the empty string yield `None`. An array, an object or an overlong string
+    /// also yields `None`, and is recorded in `unexpected`.
     fn text(&mut self, value: JsonValue<'_>) -> Option<String> {
         match value {
             JsonValue::String(text) if text.len() > MAX_TEXT_BYTES => {
@@ -398,7 +403,7 @@ impl FoundValues {
         }
     }
 
-    /// Converts a value to a size. Returns `None` for null, and also sets `unexpected` for a value that is not a size.
+    /// Converts a value to a size. Anything else yields `None`, and is recorded in `unexpected` unless it is null.
     fn number(&mut self, value: JsonValue<'_>) -> Option<u64> {
         let size = match value {
             JsonValue::Number(text) => text.parse().ok(),

@@ -1,4 +1,6 @@
 //! Reads a JSON document once, and passes on the values that pointers match. No tree is built.
+//!
+//! A JSON pointer is a path such as `/layers/0/digest`, in which a step `*` matches every element or member.
 
 use std::collections::HashSet;
 use std::fmt::{self, Write as _};
@@ -118,6 +120,7 @@ struct Node<'n, 'r, 'v> {
 }
 
 impl<'r, 'v> Node<'_, 'r, 'v> {
+    /// Passes the value to the callback, once for each pointer that ends here.
     fn finish(self, value: JsonValue<'_>) {
         let reader = self.reader;
         for index in self.active {

@@ -1,4 +1,8 @@
 //! Keeps the first problems of each kind and counts the others, because an archive may have millions.
+//!
+//! A *problem* is a broken reference from one member to another. The *role* of a reference, such as `layer`, says what
+//! it points to. A role is *confirmed* if at least one reference with that role leads to an existing name, which shows
+//! that veritar interprets such references correctly.
 
 use std::collections::{HashMap, HashSet};
 use std::mem::{Discriminant, discriminant};
@@ -21,9 +25,13 @@ pub(super) struct KeptProblem {
     pub(super) further: u64,
 }
 
-/// The variant of a problem, its severity, and whether its role is confirmed. Problems that agree in all three get the
-/// same finding code and severity.
-type ProblemKind = (Discriminant<Problem>, Option<Severity>, bool);
+/// Problems of the same kind get the same finding code and severity.
+#[derive(PartialEq, Eq, Hash)]
+struct ProblemKind {
+    variant: Discriminant<Problem>,
+    severity: Option<Severity>,
+    is_role_confirmed: bool,
+}
 
 pub(super) struct FirstProblems<'g> {
     graph: &'g ReferenceGraph,
@@ -47,7 +55,7 @@ impl<'g> FirstProblems<'g> {
     pub(super) fn add(&mut self, broken: &BrokenEdge, count: u64) {
         let edge = self.graph.edge(broken.edge);
         let is_role_confirmed = edge.is_some_and(|(_, kind)| self.confirmed_roles.contains(&*kind.role));
-        let kind = (discriminant(&broken.problem), broken.severity, is_role_confirmed);
+        let kind = ProblemKind { variant: discriminant(&broken.problem), severity: broken.severity, is_role_confirmed };
         let (kept, further) = self.by_kind.entry(kind).or_default();
         kept.push(KeptProblem { broken: *broken, count, is_role_confirmed, further: 0 });
         // Problems arrive in any order. Trimming only at twice the limit avoids sorting for each one.

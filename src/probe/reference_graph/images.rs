@@ -1,4 +1,7 @@
 //! Compares the layers of each image with its configuration, as an engine does when it unpacks the image.
+//!
+//! An *engine* is Docker or containerd. The *manifest* of an image lists its configuration and its layers, which are
+//! usually compressed tars. The configuration has the *diff ID* of each layer: the SHA-256 of the uncompressed tar.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -147,7 +150,7 @@ impl ReferenceGraph {
     /// The layers of an image from the bottom up. An item is `None` if that layer was not unpacked.
     fn unpacked_layers(&self, manifest: &StoredManifest) -> impl Iterator<Item = Option<(NameId, &LayerContent)>> {
         let stored = &self.images.layers;
-        // Other artifacts are stored like images, but no engine unpacks them.
+        // Other artifacts, such as Helm charts, are stored like images. They have no diff IDs and are never unpacked.
         let is_image = self.images.configs.get(&manifest.config).is_some_and(|diff_ids| !diff_ids.is_empty());
         let layers: &[NameId] = if is_image { &manifest.layers } else { &[] };
         layers.iter().map(move |layer| {
@@ -166,8 +169,8 @@ impl ReferenceGraph {
         self.names.get(to_usize(layer)).map(|name| self.text_of(name.text)).unwrap_or_default()
     }
 
-    /// Reports the first hard link whose target is in none of the layers below it. The check stops at a layer that was
-    /// not read, because that layer could hold any target.
+    /// Reports the first hard link whose target is missing from its own layer and all lower ones. The check stops at an
+    /// unread layer, because that layer could hold any target.
     fn check_hard_links(
         &self,
         manifest: &StoredManifest,
@@ -230,8 +233,10 @@ impl ReferenceGraph {
         }
     }
 
-    /// Converts the problems of needed images to broken references. `is_followed` tells whether any needed reference
-    /// leads to a name. The problem of a shared layer is reported once, with the number of images that have the layer.
+    /// Converts the problems of images to broken references, and leaves out unused images. `is_followed` tells whether
+    /// a name is in use, for example because a tag leads to it.
+    ///
+    /// The problem of a shared layer is reported once, with the number of images that have the layer.
     pub(super) fn report_images(
         &self,
         problems: Vec<ImageProblem>,
@@ -266,7 +271,9 @@ impl ReferenceGraph {
             // it.
             let other_engine_suffices =
                 code == &code::IMAGE_LAYER_REFUSED && manifest.needed_by != NeededBy::DockerLoad;
-            let is_warning = other_engine_suffices || docker_accepts || manifest.needed_by == NeededBy::Unknown;
+            let can_be_loaded = other_engine_suffices || docker_accepts;
+            let may_be_unused = manifest.needed_by == NeededBy::Unknown;
+            let is_warning = can_be_loaded || may_be_unused;
             reported.push(BrokenReference {
                 severity: is_warning.then_some(Severity::Warning),
                 ..BrokenReference::for_image(self.texts.get(manifest.path), code, message)

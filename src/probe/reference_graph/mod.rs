@@ -9,7 +9,7 @@
 //! A *scope*, such as a repository, can additionally require that a name is *linked* into it.
 //!
 //! A registry may have millions of definitions and references, so each takes only about 50 bytes. Once the limit
-//! `references` is reached, nothing is reported as missing.
+//! `references` is reached, further names are dropped. The graph then reports the limit instead of missing names.
 
 mod first_problems;
 mod images;
@@ -61,10 +61,11 @@ pub struct ReferenceGraph {
     duplicates: Vec<(TextId, TextId)>,
     /// The number of the latest change that any full backup contains.
     full_up_to: u64,
-    /// The references of incremental backups, each with its member's path. They are resolved at the end, because they
-    /// are only needed if they come after `full_up_to`.
+    /// The references of incremental backups to their predecessors, each with its member's path. A later full backup
+    /// makes such a reference irrelevant, so they are only added to the graph at the end, when `full_up_to` is final.
     increments: Vec<(Vec<u8>, Reference)>,
     texts: Texts,
+    /// The path that [`Self::store_path`] has stored last, and its ID.
     last_path: (Vec<u8>, TextId),
     images: Images,
 }
@@ -184,6 +185,7 @@ impl ReferenceGraph {
         self.full_up_to = self.full_up_to.max(full_up_to.unwrap_or_default());
         let Some(id) = self.name_id(namespace, name, NameText::Discard) else { return };
         if let Some(scope) = scope {
+            // A definition with a scope only links the name into that scope, and does not define the name itself.
             let Some(scope) = self.name_id(namespace, scope, NameText::Keep) else { return };
             if self.reserve(0) {
                 self.links.push(link_key(id, scope, *is_manifest));
@@ -291,7 +293,8 @@ impl ReferenceGraph {
 
     /// Stores a text for messages. A short text is covered by the cost of its item, but a long one counts separately.
     fn store_text(&mut self, text: &[u8]) -> Option<TextId> {
-        if text.len() >= TEXT_BYTES_PER_ITEM.saturating_mul(2) && !self.reserve(text.len().min(texts::MAX_BYTES)) {
+        let is_long = text.len() >= TEXT_BYTES_PER_ITEM.saturating_mul(2);
+        if is_long && !self.reserve(text.len().min(texts::MAX_BYTES)) {
             return None;
         }
         let id = self.texts.add(text);
@@ -314,7 +317,8 @@ impl ReferenceGraph {
     /// the same problem are returned as one, with the highest severity among them. At most `max_problems` of each kind
     /// are returned, and the last of them states the number of [further](BrokenReference::further) ones.
     ///
-    /// # Errors Returns a fault if a limit was reached, because the graph then lacks names, and they would wrongly
+    /// # Errors
+    /// Returns a fault if a limit was reached or a member was not read. The graph then lacks names, which would wrongly
     /// appear to be missing from the archive.
     pub fn finish(mut self, max_problems: usize) -> Result<Vec<BrokenReference>, ContentFault> {
         let unchecked = |message| ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None };
@@ -378,7 +382,8 @@ impl ReferenceGraph {
         self.edges.get(to_usize(edge)).map_or(NONE, |edge| edge.target)
     }
 
-    /// Returns a key that sorts references in the order of the members that have them.
+    /// Returns a key that sorts references in the order of the members that have them. This works because a path that
+    /// was stored later has a higher ID. The other two parts of the key only break ties.
     fn order(&self, edge: EdgeId) -> (TextId, NameId, EdgeId) {
         self.edges.get(to_usize(edge)).map_or((NONE, NONE, edge), |found| (found.path, found.target, edge))
     }

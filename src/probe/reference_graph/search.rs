@@ -1,5 +1,8 @@
 //! Follows all needed references, and finds broken ones.
 //!
+//! A reference (an *edge*) leads from its *parent* to a name, as from an image's manifest to one of its layers. It is
+//! *needed* if it has no parent, or if a needed reference leads to its parent.
+//!
 //! The search starts at the roots, which are the references without a parent. It handles one scope, such as a
 //! repository, at a time, and follows everything that the roots of that scope lead to. Its memory therefore does not
 //! grow with the number of scopes.
@@ -46,15 +49,32 @@ pub(super) struct BrokenEdge {
     pub(super) problem: Problem,
 }
 
+#[derive(Clone, Copy)]
+enum Demand {
+    Unneeded,
+    /// The highest severity at which any scope needs the edge, as an item of [`LEVELS`].
+    Needed(Option<Severity>),
+}
+
+impl Demand {
+    fn is_below(self, level: Level) -> bool {
+        match self {
+            Self::Unneeded => true,
+            Self::Needed(severity) => level_of(severity) < level,
+        }
+    }
+}
+
 pub(super) struct ReferenceSearch<'g> {
     graph: &'g ReferenceGraph,
     /// For each name, the index of its first outgoing edge. Edges are sorted by parent, so the edges of a name end
     /// where those of the next name begin. One extra item at the end is the index of the first root.
     first_edges: Vec<EdgeId>,
-    /// For each edge, the highest severity at which any scope needs it. The outer `Option` is `None` if no scope does.
-    needed: Vec<Option<Option<Severity>>>,
+    /// For each edge, whether any scope needs it.
+    needed: Vec<Demand>,
     /// For each name, the number of the last scope that followed its references, or 0 if none did.
     followed_by: Vec<u32>,
+    /// The number of the current scope, counted from 1.
     scope_number: u32,
     steps_left: u64,
     problems: FirstProblems<'g>,
@@ -76,7 +96,7 @@ impl<'g> ReferenceSearch<'g> {
         }
         Self {
             first_edges,
-            needed: vec![None; graph.edges.len()],
+            needed: vec![Demand::Unneeded; graph.edges.len()],
             followed_by: vec![0; graph.names.len()],
             scope_number: 0,
             steps_left: graph.limit.saturating_mul(STEPS_PER_REFERENCE),
@@ -88,6 +108,7 @@ impl<'g> ReferenceSearch<'g> {
     /// Returns the first problems of each kind, and `followed_by`, which is above 0 for every name that is needed.
     /// Returns `None` if the search takes more steps than the limit allows.
     pub(super) fn find_problems(mut self) -> Option<(FirstProblems<'g>, Vec<u32>)> {
+        // The parent of a root is `NONE`, the highest ID. The roots are therefore the last edges, sorted by scope.
         let mut next = self.first_edges.last().copied().unwrap_or_default();
         let roots = self.graph.edges.get(to_usize(next)..).unwrap_or_default();
         for roots in roots.chunk_by(|left, right| left.scope == right.scope) {
@@ -98,8 +119,8 @@ impl<'g> ReferenceSearch<'g> {
 
         let mut broken = Vec::new();
         for (edge, needed) in (0..).zip(&self.needed) {
-            if let Some(severity) = *needed
-                && let Some(problem) = self.problem_anywhere(edge)
+            if let Demand::Needed(severity) = *needed
+                && let Some(problem) = self.problem_in_every_scope(edge)
             {
                 broken.push(BrokenEdge { edge, severity, problem });
             }
@@ -120,18 +141,20 @@ impl<'g> ReferenceSearch<'g> {
         let (mut unlinked, mut broken) = (Vec::new(), Vec::new());
         for (id, level) in &needed {
             let severity = LEVELS.get(*level).copied().flatten();
-            if let Some(highest) = self.needed.get_mut(to_usize(*id))
-                && highest.is_none_or(|highest| level_of(highest) < *level)
+            if let Some(demand) = self.needed.get_mut(to_usize(*id))
+                && demand.is_below(*level)
             {
-                *highest = Some(severity);
+                *demand = Demand::Needed(severity);
             }
-            let problem = self.problem_anywhere(*id);
+
+            let problem = self.problem_in_every_scope(*id);
             let is_unlinked = problem.is_none() && self.is_unlinked(*id, scope);
             if is_unlinked {
                 unlinked.push(BrokenEdge { edge: *id, severity, problem: Problem::Unlinked(scope) });
             }
             // A wrong size does not make the parent incomplete, because often only the stated size is wrong.
-            if is_unlinked || problem == Some(Problem::Missing) || self.is_damaged(self.graph.target(*id)) {
+            let is_unavailable = is_unlinked || problem == Some(Problem::Missing);
+            if is_unavailable || self.is_damaged(self.graph.target(*id)) {
                 broken.push(*id);
             }
         }
@@ -150,7 +173,8 @@ impl<'g> ReferenceSearch<'g> {
         Some(())
     }
 
-    /// Returns `roots` and all references that they lead to. The severity of each is capped by that of its parents.
+    /// Returns `roots` and all references that they lead to. A reference is at most as severe as the one that led
+    /// to its parent. Returns `None` if the search runs out of steps.
     fn follow(&mut self, roots: Range<EdgeId>) -> Option<Vec<(EdgeId, Level)>> {
         self.scope_number = self.scope_number.saturating_add(1);
         let mut pending: [Vec<EdgeId>; LEVELS.len()] = Default::default();
@@ -164,9 +188,12 @@ impl<'g> ReferenceSearch<'g> {
                 needed.push((edge, level));
                 let name = self.graph.target(edge);
                 let followed_by = self.followed_by.get_mut(to_usize(name))?;
-                if std::mem::replace(followed_by, self.scope_number) == self.scope_number {
+                let is_visited = *followed_by == self.scope_number;
+                if is_visited {
                     continue;
                 }
+                *followed_by = self.scope_number;
+
                 for next in self.edges_of(name) {
                     self.steps_left = self.steps_left.checked_sub(1)?;
                     let own_level = level_of(self.graph.edge(next)?.1.severity);
@@ -177,8 +204,8 @@ impl<'g> ReferenceSearch<'g> {
         Some(needed)
     }
 
-    /// Returns the problem of a reference that does not depend on the scope.
-    fn problem_anywhere(&self, id: EdgeId) -> Option<Problem> {
+    /// Returns a problem that the reference has in every scope: its target is missing or has the wrong size.
+    fn problem_in_every_scope(&self, id: EdgeId) -> Option<Problem> {
         let (edge, kind) = self.graph.edge(id)?;
         let name = self.graph.names.get(to_usize(edge.target))?;
         let is_wrong_kind = kind.must_be_manifest && !name.is_manifest;
@@ -239,9 +266,10 @@ impl<'g> ReferenceSearch<'g> {
             let is_incomplete = match kind.need {
                 Need::Required => true,
                 Need::Optional => false,
-                // An alternative that is missing altogether is tolerated below, because it may never have been copied.
-                // This alternative is present but incomplete, which is damage.
+                // Alternatives are, for example, the platforms of an image. One that is present but incomplete is
+                // damage.
                 Need::Alternative if incomplete.contains(target) => true,
+                // One that is missing may never have been copied, so it is tolerated as long as another one remains.
                 Need::Alternative => {
                     let intact = intact_alternatives.entry(*parent).or_insert_with(|| self.count_alternatives(*parent));
                     *intact = intact.saturating_sub(1);

@@ -1,10 +1,14 @@
 //! The probes `registry-blob` and `oci-blob` check a blob, which is a file that is stored under its SHA-256. If the
 //! blob is a manifest, they also collect its references to other blobs.
+//!
+//! A *manifest* lists the configuration and the layers of a container image, or, as an *index*, one manifest for each
+//! platform. Blobs are stored by a registry, or in an *OCI image layout*, the directory format that `docker save`
+//! writes.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
-use super::content::{BlobContent, Unpacking};
+use super::content::{BlobContent, BlobRole, Unpacking};
 use super::path::{BlobPath, digest_bytes, layout_root, parse_digest, storage_root};
 use crate::evidence::{Definition, Evidence};
 use crate::image::{ImagePart, NeededBy};
@@ -95,7 +99,7 @@ impl Probe for BlobProbe {
         let Self { namespace, digest, .. } = *self;
         let Some(digest) = digest else { return Vec::new() };
         let name = format!("sha256:{digest}");
-        // The content is unknown, so the blob may be a manifest.
+        // The member is a hard link, whose content is unknown here. The blob may therefore be a manifest.
         vec![Evidence::Definition(Definition { name, namespace, is_manifest: true, ..Definition::default() })]
     }
 
@@ -104,11 +108,13 @@ impl Probe for BlobProbe {
         let Some(digest) = digest else { return result };
         let mut references = Vec::new();
         let size = Some(content.bytes);
-        let (is_manifest, part) = content.finish(&digest, NeededBy::References, &mut result, &mut references);
+        let BlobRole { may_be_manifest: is_manifest, part } =
+            content.finish(&digest, NeededBy::References, &mut result, &mut references);
 
         for mut reference in references {
             reference.namespace.clone_from(&namespace);
-            // `docker save` and `skopeo copy` often save only some of the platforms that an index lists.
+            // Only the references from an index to its platforms are warnings. In a layout, even that is too much,
+            // because `docker save` and `skopeo copy` often save only some of the platforms.
             if layout_path.is_some() && reference.severity == Some(Severity::Warning) {
                 reference.severity = Some(Severity::Info);
             }

@@ -1,5 +1,6 @@
 //! Detects from its content whether a blob is a manifest, an image configuration or a layer.
 //!
+//! A registry stores every part of a container image as a *blob*, without recording which part it is.
 //! Manifests and configurations are JSON objects, which are buffered and parsed. Any other blob is treated as a layer.
 
 use veritar_core::to_u64;
@@ -20,6 +21,14 @@ pub(super) enum Unpacking {
     Always,
     /// The layer is only unpacked if `--limit layer-bytes` allows it.
     WithinLimit,
+}
+
+/// The role that a blob has turned out to have.
+pub(super) struct BlobRole {
+    /// Whether the blob is a manifest, or JSON that could not be read and may be one.
+    pub(super) may_be_manifest: bool,
+    /// The blob as a part of a container image, if it is one.
+    pub(super) part: Option<ImagePartKind>,
 }
 
 pub(super) struct BlobContent {
@@ -75,29 +84,32 @@ impl BlobContent {
         }
     }
 
-    /// Returns whether the blob is or may be a manifest, and its role in an image. If it is a manifest, its references
-    /// are added to `references`. `digest` is the digest of the blob.
+    /// Determines the role of the blob, whose digest is `digest`. The references of a manifest are added to
+    /// `references`.
     pub(super) fn finish(
         self,
         digest: &str,
         needed_by: NeededBy,
         result: &mut ProbeResult,
         references: &mut Vec<Reference>,
-    ) -> (bool, Option<ImagePartKind>) {
+    ) -> BlobRole {
         let Some(buffer) = self.buffer else {
             result.unpacked_bytes = if self.layer.is_some() { self.charged_bytes } else { 0 };
-            return (false, Some(ImagePartKind::Layer(self.layer.map(LayerReader::finish))));
+            let layer = ImagePartKind::Layer(self.layer.map(LayerReader::finish));
+            return BlobRole { may_be_manifest: false, part: Some(layer) };
         };
         match buffer.into_bytes() {
-            Ok(_) if !self.has_started => (false, None),
+            Ok(_) if !self.has_started => BlobRole { may_be_manifest: false, part: None },
             Ok(content) => match parse_manifest(&content, digest, needed_by, result, references) {
-                (JsonKind::Other, _) => (false, diff_ids(&content).map(ImagePartKind::Config)),
-                (_, image) => (true, image),
+                (JsonKind::Other, _) => {
+                    BlobRole { may_be_manifest: false, part: diff_ids(&content).map(ImagePartKind::Config) }
+                }
+                (JsonKind::Manifest | JsonKind::Invalid, part) => BlobRole { may_be_manifest: true, part },
             },
             // The blob was too large to buffer. It may be a manifest whose references were not checked.
             Err(fault) => {
                 result.push_fault(fault);
-                (true, None)
+                BlobRole { may_be_manifest: true, part: None }
             }
         }
     }

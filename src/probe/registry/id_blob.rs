@@ -64,7 +64,7 @@ impl Probe for IdBlobProbe {
         // The tags that refer to the image are in the backup of the metadata, so it is unknown whether the image is
         // needed. The references and faults of a manifest are therefore discarded.
         let mut content_result = ProbeResult::default();
-        let (_, part) = content.finish("", NeededBy::Unknown, &mut content_result, &mut Vec::new());
+        let part = content.finish("", NeededBy::Unknown, &mut content_result, &mut Vec::new()).part;
         result.unpacked_bytes = content_result.unpacked_bytes;
         let part = part.map(|kind| ImagePart { namespace: Vec::new(), name: None, kind });
         result.evidence.extend(part.map(Evidence::Image));

@@ -1,4 +1,6 @@
 //! The probe `oci-index` reads the file `index.json`, which lists the images of an OCI image layout.
+//!
+//! Such a layout is a directory that stores each part of an image as a *blob*, a file that is named after its SHA-256.
 
 use veritar_core::{code, parent_path};
 
@@ -26,6 +28,8 @@ fn check(content: &[u8], namespace: &[u8], result: &mut ProbeResult) {
     if kind != JsonKind::Manifest {
         result.add_fault(&code::REGISTRY_MANIFEST_MALFORMED, None, "not an image index");
     }
+    // The parser treats the items of an index as platforms, of which some may be missing. Here, each item is an image
+    // that the layout was made to hold.
     let to_required_image = |reference| Reference {
         role: "image".into(),
         namespace: namespace.to_vec(),

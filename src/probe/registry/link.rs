@@ -1,7 +1,8 @@
 //! The probe `registry-link` checks a link file of a registry.
 //!
 //! A link file contains only `sha256:` and a digest. It makes that blob available in a repository, or assigns that
-//! manifest to a tag.
+//! manifest to a tag. A *blob* is a file that is stored under its digest, and a *manifest* is a blob that lists the
+//! parts of an image.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, to_u64};
@@ -53,7 +54,8 @@ impl LinkProbe {
     fn evidence(&self) -> Option<Evidence> {
         let blob = || Some(format!("sha256:{}", self.path_digest.as_ref()?));
         let (name, scope) = match self.kind {
-            // Registry 2.1.0 linked manifests under `_layers`, and all later versions still find them there.
+            // A link under `_layers` serves any blob, even a manifest. Registry 2.1.0 linked manifests there, and all
+            // later versions still find them.
             LinkKind::Revision | LinkKind::Layer => (blob()?, Some(self.scope.clone())),
             LinkKind::CurrentTag => (self.tag.clone()?, None),
             _ => return self.tag_reference(),
@@ -62,7 +64,8 @@ impl LinkProbe {
         Some(Evidence::Definition(Definition { name, namespace, scope, is_manifest, ..Definition::default() }))
     }
 
-    /// A registry lists a tag that has a directory, but cannot serve it without the link to its current manifest.
+    /// If the path is in the directory of a tag, requires that tag's `current/link`. A registry lists every tag that
+    /// has a directory, but can only serve the tag through that link.
     fn tag_reference(&self) -> Option<Evidence> {
         let (name, namespace) = (self.tag.clone()?, self.namespace.clone());
         Some(Evidence::Reference(Reference { role: "current/link".into(), name, namespace, ..Reference::default() }))

@@ -69,7 +69,7 @@ enum Field {
     Config,
     /// A list, by its index in [`LISTS`].
     List(usize),
-    /// A field of a descriptor in a list, or of the config's descriptor.
+    /// A field of a descriptor. The number is the index of its list in [`LISTS`], or `None` for the configuration.
     Descriptor(Option<usize>, DescriptorField),
 }
 
@@ -103,7 +103,7 @@ struct Manifest {
     schema_version: Option<String>,
     media_type: String,
     has_config: bool,
-    /// The [`LISTS`] that are present, and whether each is a JSON array.
+    /// For each of the [`LISTS`] that is present, its index and whether its value is a JSON array, as it should be.
     lists: BTreeMap<usize, bool>,
     /// The key is the index in [`LISTS`] and the position in that list. The configuration has the key `(None, 0)`.
     descriptors: BTreeMap<(Option<usize>, usize), Descriptor>,
@@ -255,7 +255,8 @@ impl Manifest {
         } else {
             "/layers"
         };
-        if !self.has_list(list_pointer) && list_pointer != "/blobs" {
+        let is_list_required = list_pointer != "/blobs";
+        if is_list_required && !self.has_list(list_pointer) {
             let message = format!("manifest has no list {}", list_pointer.trim_start_matches('/'));
             result.add_fault(&code::REGISTRY_MANIFEST_MALFORMED, None, message);
         }
@@ -317,8 +318,8 @@ impl Descriptor {
         parts.collect::<Vec<_>>().join("/")
     }
 
-    /// Foreign layers are downloaded from elsewhere, so the registry need not have them. Without an address, they can
-    /// only come from the registry, whatever their media type says.
+    /// Whether the blob is downloaded from elsewhere, so that the registry need not have it. Only a URL proves that.
+    /// The media type may also say "foreign", but a blob without a URL can only come from the registry.
     fn is_foreign(&self) -> bool {
         self.has_urls
     }
@@ -335,10 +336,11 @@ impl Descriptor {
             return if is_digest { Ok(None) } else { Err(InvalidDigest) };
         };
         let digits = parse_digest(digits.as_bytes()).ok_or(InvalidDigest)?;
-        // An index may also list layers: build caches are stored like that.
+        // An item of an index is usually a manifest, but the index of a build cache lists layers.
         let media_type = &self.media_type;
-        let is_manifest = role == "manifest"
-            && (media_type.is_empty() || media_type.contains("manifest") || media_type.contains("index"));
+        let has_manifest_type =
+            media_type.is_empty() || media_type.contains("manifest") || media_type.contains("index");
+        let is_manifest = role == "manifest" && has_manifest_type;
         let reference = Reference {
             name: format!("sha256:{digits}"),
             size: self.size,

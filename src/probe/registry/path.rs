@@ -1,4 +1,7 @@
 //! Parses the paths of a registry's storage, and the digests in them.
+//!
+//! All content is in *blobs*, which are files that are stored under their digest. A *manifest* is a blob that lists the
+//! parts of an image. Small *link* files below `repositories` assign blobs to repositories and manifests to tags.
 
 use veritar_core::{base_name, escaped, from_hex, normalized, parent_path};
 
@@ -66,7 +69,8 @@ pub(super) fn storage_root(path: &[u8]) -> Vec<u8> {
     let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
     let root = match components.as_slice() {
         [root @ .., b"blobs", _, _, _, b"data"] => root,
-        // A repository or tag may itself be called `repositories`.
+        // The root ends before `repositories`, but other directories may have that name as well. So the usual sequence
+        // `v2/repositories` is preferred, and the first `repositories` is only the fallback.
         components => {
             let end = match components.windows(2).position(|pair| matches!(pair, [b"v2", b"repositories"])) {
                 Some(version_index) => Some(version_index.saturating_add(1)),
@@ -107,12 +111,12 @@ pub(super) struct LinkPath<'a> {
 impl<'a> LinkPath<'a> {
     pub(super) fn parse(path: &'a [u8]) -> Self {
         let mut components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
-        let _ = components.pop();
+        let _file_name = components.pop();
         let digest = match components.as_slice() {
             [.., b"sha256", digest] => parse_digest(digest),
             _ => None,
         };
-        // No component of a repository's name starts with an underscore.
+        // The repository's name ends before `_manifests` or `_layers`, because none of its parts may start with `_`.
         let inner = components.iter().position(|component| matches!(*component, b"_manifests" | b"_layers"));
         let (outer, inner) = inner.and_then(|inner| components.split_at_checked(inner)).unwrap_or_default();
         let kind = match inner {
