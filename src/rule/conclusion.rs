@@ -2,6 +2,10 @@
 //!
 //! Two products can describe the same members, as Harbor and the registry inside it do. The rule set that ranks first
 //! is then the *primary* one. The other is *secondary*, and only its errors are reported.
+//!
+//! A *root* is a directory in the archive that holds one backup. It is *in use* if a restore would read it, and a
+//! *copy* otherwise, like `swarm.old`. The *extraction check* predicts what extracting the archive would do, and a
+//! *policy*, which is a key of `[archive]` such as `paths`, sets the severity of its findings.
 
 use std::sync::Arc;
 
@@ -35,6 +39,8 @@ impl RuleEvaluator {
         // The selection only produces a finding if the choice was not clear-cut.
         let is_only_match = self.selection != RuleSelection::Named && finding.is_none() && other_products.is_empty();
         findings.extend(finding);
+
+        // A rule may have matched an SQLite database whose write-ahead log only the automatic content check has seen.
         for state in self.roots.iter_mut().flatten().flat_map(Roots::states_mut) {
             state.databases.adopt_logs(self.by_content.databases());
         }
@@ -57,9 +63,10 @@ impl RuleEvaluator {
         }
 
         let faulty_members = self.by_content.finish();
-        let is_described = in_use.iter().any(|active| active.set.id() != ARCHIVE_ONLY);
+        let has_product_rules = in_use.iter().any(|active| active.set.id() != ARCHIVE_ONLY);
+        // Without rules for the product, the report at least names the members that are complete in themselves.
         if let Some(complete) = self.by_content.complete()
-            && !is_described
+            && !has_product_rules
         {
             let message = format!("{complete} complete; other content is not judged");
             findings.add(Finding::new(&code::RULES_CONTENT, archive.clone(), message));
@@ -288,7 +295,9 @@ fn apply_policy(
     check_severity: Severity,
 ) -> Option<Grading> {
     let is_limit = std::ptr::eq(code, &code::LIMIT_REACHED);
-    if topic == FindingTopic::Duplicate && is_limit && set.archive.policy("unique").is_none() {
+    let allows_duplicates = set.archive.policy("unique").is_none();
+    let is_unique_paths_limit = is_limit && topic == FindingTopic::Duplicate;
+    if is_unique_paths_limit && allows_duplicates {
         // Reaching the limit `unique-paths` weakens other checks, so it is reported even if duplicates are allowed.
         return Some(Grading { severity: Severity::Warning, overrides: FindingOverrides::default(), rule: None });
     }
@@ -307,6 +316,8 @@ fn apply_policy(
         Some(key) => set.archive.policy(key)?.expanded(captures),
         None => FindingOverrides::default(),
     };
+    // A policy normally replaces the severity of the check. For an absolute path, which nearly all programs extract
+    // safely, it can only lower the severity.
     let severity = match topic {
         FindingTopic::AbsolutePath => {
             set.severity(code, Some(check_severity), RuleSeverity::Lowers(overrides.severity))

@@ -78,7 +78,10 @@ impl Condition {
     fn holds(&self, value: &str) -> bool {
         self.comparisons.iter().all(|(operator, expected)| match operator {
             Operator::Order(holds) => holds(compare(value, expected)),
-            Operator::Lacks => value.split(',').all(|word| word.trim() != expected && expected != "*"),
+            Operator::Lacks => {
+                let is_unwanted = |word: &str| expected == "*" || word.trim() == expected;
+                !value.split(',').any(is_unwanted)
+            }
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Turns the faults found by the automatic content check into findings.
 //!
 //! Members are checked according to their file type even if no rule mentions them. A rule that matches a member claims
-//! it, and can then suppress some of its faults or lower their severity.
+//! it, and can then suppress some of its faults or lower their severity. Each such match is recorded as a [`Claim`].
 
 use std::collections::HashSet;
 
@@ -12,8 +12,11 @@ use veritar_probe::{ContentFault, FaultyMember};
 use crate::evaluator::Claim;
 use crate::roots::RootId;
 
-/// Returns the findings for `members`. `omitted` counts further faulty members that were not kept. `applied` holds the
-/// index and root of each selected rule set, and `rule_findings` the findings that those sets have already reported.
+/// Returns the findings for `members`.
+///
+/// - `omitted` counts further faulty members that were not kept.
+/// - `applied` holds the index of each selected rule set, and the directory (the root) that it checks.
+/// - `rule_findings` are the findings that those sets have already reported. They are not repeated.
 ///
 /// Damage is reported whether or not a rule claims the member, but a rule can limit its severity. Signs that a member
 /// is incomplete are reported only for unclaimed members, because a rule has its own definition of complete.
@@ -33,12 +36,14 @@ pub(crate) fn content_findings(
         // Claims of rule sets that were not selected have no effect.
         let is_applied = |claim: &Claim| applied.contains(&(claim.set, claim.root));
         let claims: Vec<Claim> = all_claims.into_iter().flatten().filter(is_applied).collect();
+        // If several rules claim the member, the strictest one decides.
         let max_severity = claims.iter().map(|claim| claim.max_severity).max();
         if claims.is_empty() {
             faults.extend(incomplete);
         } else {
             faults.retain(|fault| {
-                is_reported_for_claimed_member(fault, &claims) && !reported.contains(&(fault.code.id, &path[..]))
+                let is_already_reported = reported.contains(&(fault.code.id, &path[..]));
+                !is_already_reported && is_reported_for_claimed_member(fault, &claims)
             });
         }
 
@@ -64,7 +69,8 @@ fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> boo
     if fault.code == &code::CONTENT_NO_BACKUP {
         // This fault is a guess from the file name. If a rule has a probe for the member, that probe decides instead.
         // For example, the rules for mydumper accept its empty files.
-        return fault.severity == Some(Severity::Error) && !claims.iter().any(|claim| claim.has_probe);
+        let has_probe = claims.iter().any(|claim| claim.has_probe);
+        return fault.severity == Some(Severity::Error) && !has_probe;
     }
     if fault.code == &code::SQL_SYNTAX {
         // This fault depends on a guess of the SQL dialect. For example, the routine files of mydumper look like a
@@ -72,5 +78,6 @@ fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> boo
         return false;
     }
     let was_not_checked = [&code::LIMIT_REACHED, &code::CONTENT_NOT_CHECKED].contains(&fault.code);
-    fault.code.on_error == OnError::Fail || was_not_checked
+    let is_damage = fault.code.on_error == OnError::Fail;
+    is_damage || was_not_checked
 }

@@ -1,5 +1,8 @@
 //! Implements `[[folder]]`, which recognises a directory on disk as one backup by the names in it.
 //!
+//! Such a directory is verified as if it were packed into an archive. A *sidecar file* is a file next to an archive
+//! that belongs to the same backup. An *alternative* is one expansion of a pattern's braces: `{a,b}/c` has two.
+//!
 //! To keep the search fast, only subdirectories that a pattern names are listed.
 
 use std::sync::Arc;
@@ -82,7 +85,8 @@ impl DirectoryRule {
         let in_directory = pattern.alternatives.iter().filter(|alternative| self.is_parent_of(alternative));
         let child_components = in_directory.filter_map(|alternative| alternative.get(depth));
 
-        // An alternative in `at_top` does not spell out the path of the directory, so its first component is the child.
+        // `at_top` holds alternatives such as `/token` from `{server,}/token`. They describe the content of the
+        // directory without its path, so their first component is the child.
         let top_components = pattern.at_top.iter().filter_map(|alternative| alternative.first());
 
         child_components.chain(top_components).any(|component| {

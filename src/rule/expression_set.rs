@@ -40,16 +40,13 @@ impl ExpressionSet {
     /// Returns the set index and rule index of each rule whose expression matches `path`. If the expressions could not
     /// be combined, it returns all rules, and the caller tests each one.
     pub(crate) fn matches<'s>(&'s self, path: &[u8]) -> impl Iterator<Item = (usize, usize)> + use<'s> {
-        let matched = match &self.combined {
+        let expression_indexes: Vec<usize> = match &self.combined {
             // `is_match` is faster than `matches`, and rejects most paths.
-            Some(combined) if !combined.is_match(path) => Some(Vec::new()),
-            Some(combined) => Some(combined.matches(path).into_iter().collect()),
-            None => None,
+            Some(combined) if !combined.is_match(path) => Vec::new(),
+            Some(combined) => combined.matches(path).into_iter().collect(),
+            None => (0..self.uses.len()).collect(),
         };
-        let may_match =
-            move |index: usize| matched.as_ref().is_none_or(|matched: &Vec<usize>| matched.contains(&index));
-        let uses = self.uses.iter().enumerate().filter(move |(index, _)| may_match(*index));
-        uses.flat_map(|(_, uses)| uses.iter().copied())
+        expression_indexes.into_iter().filter_map(|index| self.uses.get(index)).flatten().copied()
     }
 }
 

@@ -1,4 +1,6 @@
 //! The parsed form of rules. Each rule comes from one table of a rule file, such as `[[entry]]` or `[[pair]]`.
+//!
+//! A *probe* checks the content of a member, and may report *facts* about it, such as a version.
 
 use std::sync::Arc;
 
@@ -74,9 +76,9 @@ impl RuleKind {
         }
     }
 
-    /// Returns whether the members that match this rule are not part of the rule set's backup. The rule then has no say
-    /// in how their content is checked.
-    pub(crate) fn is_separate_backup(&self) -> bool {
+    /// Returns whether the members that match this rule are foreign to the backup: they are forbidden, or they are
+    /// backups of their own. Such a rule has no say in how their content is checked.
+    pub(crate) fn matches_foreign_members(&self) -> bool {
         matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_separate_backup: true, .. }))
     }
 
@@ -111,8 +113,9 @@ impl EntryRule {
     /// `None` if the patterns differ in this, or if one has no fixed depth.
     pub(crate) fn directory_levels(&self) -> Option<usize> {
         let mut levels = self.paths.iter().map(|path| {
-            let rest = path.text.strip_prefix("**/").filter(|rest| !rest.contains("**") && !rest.contains('{'))?;
-            Some(rest.split('/').count())
+            let rest = path.text.strip_prefix("**/")?;
+            let may_vary_in_depth = rest.contains("**") || rest.contains('{');
+            if may_vary_in_depth { None } else { Some(rest.split('/').count()) }
         });
         let first = levels.next()??;
         levels.all(|other| other == Some(first)).then_some(first)
@@ -178,8 +181,8 @@ pub(crate) enum Relation {
     Issued { certificates: Vec<String>, issuers: Vec<String>, named: Vec<String> },
     /// Everything that `from` refers to must be defined in `to`.
     ///
-    /// Each reference has a role, which says what kind of thing it names. A role is confirmed once any reference with
-    /// that role is resolved. Broken references with an unconfirmed role get the severity `unconfirmed`.
+    /// Each reference has a role that says what it names, such as a `layer`. If all references with one role are
+    /// broken, the rule may misunderstand the format. Those references get the severity `unconfirmed`.
     Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity> },
     /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
     /// `knows_leftovers` says whether the rule also selects leftover log files, with its key `leftover`.

@@ -19,7 +19,9 @@ pub(crate) struct Outline {
     pub(crate) id: &'static str,
     pub(crate) is_detectable: bool,
     pub(crate) compares_checksums: bool,
+    /// Whether the rule set has a `[root]` table, which makes its patterns relative to the directory of a backup.
     has_root: bool,
+    /// The lines with the patterns, such as `rule 2 raft/*.wal`.
     lines: &'static str,
 }
 

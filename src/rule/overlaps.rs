@@ -9,7 +9,7 @@ use std::collections::HashSet;
 #[derive(Debug, Default)]
 pub(crate) struct Overlaps {
     pairs: HashSet<(usize, usize)>,
-    /// The rule sets of the previous member. Consecutive members usually have the same ones, which saves work.
+    /// The rule sets of the previous member. The next member usually has the same ones, and then adds no new pair.
     previous: Vec<usize>,
 }
 

@@ -26,11 +26,11 @@ pub(crate) struct PathMatchers {
 impl PathMatchers {
     /// Takes matchers for exactly these rule sets from the pool, or builds new ones.
     pub(crate) fn new(sets: &[Arc<RuleSet>]) -> Self {
-        let is_same = |known: &Self| {
+        let has_same_sets = |known: &Self| {
             known.sets.len() == sets.len() && known.sets.iter().zip(sets).all(|(one, other)| Arc::ptr_eq(one, other))
         };
         let mut spare = SPARE.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = spare.iter().position(is_same).map(|index| spare.swap_remove(index));
+        let known = spare.iter().position(has_same_sets).map(|index| spare.swap_remove(index));
         drop(spare);
         known.unwrap_or_else(|| {
             let mut parsed = HashMap::new();

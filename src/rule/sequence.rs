@@ -1,5 +1,8 @@
 //! Finds gaps in the numbers of `[[group]]` members.
 //!
+//! Such a rule requires members to be numbered consecutively, as in `tags/0`, `tags/1` and `tags/2`. One rule can cover
+//! several named sequences, such as `tags` and `users`.
+//!
 //! Each sequence is a bitmap with one bit per number, and all bitmaps share a fixed budget. The order of the members
 //! does not matter.
 
@@ -39,12 +42,12 @@ impl Sequences {
     /// at 0.
     pub(crate) fn add(&mut self, name: &[u8], number: u64) {
         let word = to_usize(number / WORD_BITS);
-        let (words, new_bits) = match self.by_name.get(name) {
+        let (words, fixed_cost) = match self.by_name.get(name) {
             Some(sequence) => (sequence.words.len(), 0),
             None => (0, SEQUENCE_BITS),
         };
         let new_words = to_u64(word.saturating_add(1).saturating_sub(words));
-        let cost = new_words.saturating_mul(WORD_BITS).saturating_add(new_bits);
+        let cost = new_words.saturating_mul(WORD_BITS).saturating_add(fixed_cost);
         let Some(free_bits) = self.free_bits.checked_sub(cost) else {
             self.is_truncated = true;
             return;
@@ -81,7 +84,7 @@ impl Sequence {
         let highest = self.highest?;
         // Most words have all bits set, and can be skipped.
         let words = (0_u64..).zip(&self.words).filter(|(_, word)| **word != u64::MAX);
-        let numbers = words.flat_map(|(index, word)| {
+        let absent_numbers = words.flat_map(|(index, word)| {
             let bits = (0..WORD_BITS).filter(move |bit| word >> bit & 1 == 0);
             bits.map(move |bit| index.saturating_mul(WORD_BITS).saturating_add(bit))
         });
@@ -89,7 +92,7 @@ impl Sequence {
         // One gap more than can be listed is collected, to know whether the list is complete.
         let mut missing = 0_u64;
         let mut gaps: Vec<(u64, u64)> = Vec::new();
-        for number in numbers.take_while(|number| *number <= highest) {
+        for number in absent_numbers.take_while(|number| *number <= highest) {
             missing = missing.saturating_add(1);
             if let Some((_, last)) = gaps.last_mut().filter(|(_, last)| last.saturating_add(1) == number) {
                 *last = number;

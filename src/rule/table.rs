@@ -45,7 +45,9 @@ pub struct TableReader<'t> {
     entries: &'t DeTable<'t>,
     span: Range<usize>,
     name: &'static str,
+    /// The keys that have been requested, whether or not the table has them.
     known: Vec<&'static str>,
+    /// The keys that a later version may support.
     reserved: &'static [&'static str],
     problems: &'t Problems,
 }
@@ -112,9 +114,9 @@ impl<'t> TableReader<'t> {
         let text =
             |item: &'t Value<'t>| Some(Spanned { value: item.get_ref().as_str()?.to_owned(), span: item.span() });
         match value.get_ref() {
-            DeValue::Array(items) => Some(self.each(key, "a list of strings", items.iter(), text)),
+            DeValue::Array(items) => Some(self.convert_each(key, "a list of strings", items.iter(), text)),
             _ => {
-                let texts = self.each(key, "a string or a list of strings", [value], text);
+                let texts = self.convert_each(key, "a string or a list of strings", [value], text);
                 if texts.is_empty() { None } else { Some(texts) }
             }
         }
@@ -125,7 +127,7 @@ impl<'t> TableReader<'t> {
         let value = self.take(key)?;
         let word = word(value.get_ref()).map(|word| WordOrTable::Word(Spanned { value: word, span: value.span() }));
         let read = word.or_else(|| self.nested(value, key).map(WordOrTable::Table));
-        self.expect(read, key, "a word or a table", value)
+        self.report_if_none(read, key, "a word or a table", value)
     }
 
     pub(crate) fn is_table(&self, key: &str) -> bool {
@@ -147,7 +149,7 @@ impl<'t> TableReader<'t> {
     /// Reads a string, a table, or a list of strings and tables. `expected` describes these forms in error messages.
     pub(crate) fn one_or_more(&mut self, key: &'static str, expected: &str) -> Vec<WordOrTable<'t>> {
         let Some(value) = self.take(key) else { return Vec::new() };
-        self.each(key, expected, items(value), |item| match item.get_ref().as_str() {
+        self.convert_each(key, expected, items(value), |item| match item.get_ref().as_str() {
             Some(text) => Some(WordOrTable::Word(Spanned { value: text.to_owned(), span: item.span() })),
             None => self.nested(item, key).map(WordOrTable::Table),
         })
@@ -179,7 +181,7 @@ impl<'t> TableReader<'t> {
                 continue;
             }
             let expected = "a string, a whole number, true or false, or a list of them";
-            let values = self.each(name, expected, items(value), |item| {
+            let values = self.convert_each(name, expected, items(value), |item| {
                 let value = match item.get_ref() {
                     DeValue::String(text) => text.as_ref().to_owned(),
                     DeValue::Integer(number) => decimal_text(number)?,
@@ -201,7 +203,7 @@ impl<'t> TableReader<'t> {
     /// Reads an optional table.
     pub fn table(&mut self, key: &'static str) -> Option<TableReader<'t>> {
         let value = self.take(key)?;
-        self.expect(self.nested(value, key), key, "a table", value)
+        self.report_if_none(self.nested(value, key), key, "a table", value)
     }
 
     /// Returns a reader for `value` if it is a table. Messages refer to the table as `name`.
@@ -217,7 +219,7 @@ impl<'t> TableReader<'t> {
             self.mismatch(key, "a list of tables", value);
             return Vec::new();
         };
-        self.each(key, "a list of tables", items.iter(), |item| self.nested(item, name))
+        self.convert_each(key, "a list of tables", items.iter(), |item| self.nested(item, name))
     }
 
     /// Reports every key that was not read.
@@ -238,14 +240,14 @@ impl<'t> TableReader<'t> {
 
     /// Converts each item with `read`. If `read` rejects an item, a type mismatch is reported. `expected` describes the
     /// valid type in that message.
-    fn each<T>(
+    fn convert_each<T>(
         &self,
         key: &str,
         expected: &str,
         items: impl IntoIterator<Item = &'t Value<'t>>,
         read: impl Fn(&'t Value<'t>) -> Option<T>,
     ) -> Vec<T> {
-        items.into_iter().filter_map(|item| self.expect(read(item), key, expected, item)).collect()
+        items.into_iter().filter_map(|item| self.report_if_none(read(item), key, expected, item)).collect()
     }
 
     fn read<T>(
@@ -255,7 +257,7 @@ impl<'t> TableReader<'t> {
         get: impl Fn(&DeValue<'t>) -> Option<T>,
     ) -> Option<Spanned<T>> {
         let value = self.take(key)?;
-        let read = self.expect(get(value.get_ref()), key, expected, value)?;
+        let read = self.report_if_none(get(value.get_ref()), key, expected, value)?;
         Some(Spanned { value: read, span: value.span() })
     }
 
@@ -266,7 +268,7 @@ impl<'t> TableReader<'t> {
     }
 
     /// Passes `read` through, and reports a type mismatch for `value` if it is `None`.
-    fn expect<T>(&self, read: Option<T>, key: &str, expected: &str, value: &Value<'_>) -> Option<T> {
+    fn report_if_none<T>(&self, read: Option<T>, key: &str, expected: &str, value: &Value<'_>) -> Option<T> {
         if read.is_none() {
             self.mismatch(key, expected, value);
         }
@@ -278,7 +280,7 @@ impl<'t> TableReader<'t> {
     }
 }
 
-/// A value in its short or its long form.
+/// A value in its short form, such as `probe = "json"`, or its long form, such as `probe = { kind = "json" }`.
 pub(crate) enum WordOrTable<'t> {
     Word(Spanned<String>),
     Table(TableReader<'t>),

@@ -1,7 +1,8 @@
 //! Tests a name against many pattern components with wildcards, such as `*.wal`.
 //!
 //! A large set is indexed by *keys*. The key of a component is a short substring that every matching name must contain.
-//! A name is then tested only with the components whose key it contains, and with those that have no key.
+//! A name is then tested only with the components whose key it contains, and with those that have no key. For
+//! example, the key of `*.wal` is `.wal`, and `[0-9]*` has no key.
 
 use std::collections::HashMap;
 

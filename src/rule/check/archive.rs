@@ -52,7 +52,9 @@ fn is_reported_by_rules(code: &'static Code) -> bool {
     match code.id {
         // Some programs pad their archives with zeros, so their rule files may declare that harmless.
         "tar/zeros-at-end" => true,
+        // These codes are about finding the inner archive, which happens before any rule applies.
         "nested/container" | "nested/member-missing" | "nested/member-twice" => false,
+        // A fixed code is one whose severity no rule file may change.
         _ => !code.is_fixed(),
     }
 }

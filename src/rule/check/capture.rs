@@ -29,15 +29,15 @@ impl Checker<'_> {
             }
         }
         let capture = match (path, file_name, fact) {
-            (Some(path), None, None) => self.groups(&path, CaptureSource::Path),
-            (None, Some(name), None) => self.groups(&name, CaptureSource::FileName),
+            (Some(path), None, None) => self.regex_capture(&path, CaptureSource::Path),
+            (None, Some(name), None) => self.regex_capture(&name, CaptureSource::FileName),
             (None, None, Some(fact)) => {
                 let entries = entries.unwrap_or_default();
                 if entries.is_empty() {
                     let message = "a captured fact needs `entry`, the rules whose probes report it";
                     self.problems.missing(table.span(), message);
                 }
-                Some(self.fact(fact, entries, name))
+                Some(self.fact_capture(fact, entries, name))
             }
             (None, None, None) => {
                 self.problems.missing(table.span(), "[[capture]] needs `path`, `file-name` or `fact`");
@@ -56,7 +56,7 @@ impl Checker<'_> {
     }
 
     /// Builds a capture from a regular expression. Its named groups must not be defined elsewhere.
-    fn groups(&mut self, text: &Spanned<String>, source: fn(Expression) -> CaptureSource) -> Option<Capture> {
+    fn regex_capture(&mut self, text: &Spanned<String>, source: fn(Expression) -> CaptureSource) -> Option<Capture> {
         let (expression, groups) = self.expression(text)?;
         for name in &groups {
             self.new_group(name, text);
@@ -65,7 +65,12 @@ impl Checker<'_> {
     }
 
     /// Builds a capture from a fact. [`Self::check_facts`] later checks that the probes of `entries` report the fact.
-    fn fact(&mut self, fact: Spanned<String>, entries: Vec<Spanned<String>>, name: Option<Spanned<String>>) -> Capture {
+    fn fact_capture(
+        &mut self,
+        fact: Spanned<String>,
+        entries: Vec<Spanned<String>>,
+        name: Option<Spanned<String>>,
+    ) -> Capture {
         let name = name.unwrap_or_else(|| fact.clone().map(|fact| fact.replace('-', "_")));
         if !is_group_name(&name.value) {
             let message = format!("invalid group name `{}`; use lower-case letters, digits and `_`", name.value);
@@ -128,12 +133,13 @@ impl Checker<'_> {
             expression.groups.get(position?).copied()
         };
         let number = number.as_ref().and_then(group_index);
-        let by = by.as_ref().map(group_index);
-        if let (Some(first), None) = (required.first(), &by) {
-            self.problems.invalid(&first.span, "`required` needs `by`");
+        let has_by_key = by.is_some();
+        let by = by.as_ref().and_then(group_index);
+        if !has_by_key && let Some(name) = required.first() {
+            self.problems.invalid(&name.span, "`required` needs `by`");
         }
 
-        let rule = SequenceRule { expression, number: number?, by: by.flatten(), first, required: values(required) };
+        let rule = SequenceRule { expression, number: number?, by, first, required: values(required) };
         Some(RuleKind::Sequence(rule))
     }
 

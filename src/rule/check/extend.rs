@@ -3,8 +3,9 @@
 //! The file can replace an inherited rule (by reusing its identifier), `[detect]`, a coverage line (by naming the same
 //! data) or a key of `[archive]`. It can remove inherited rules with `without`.
 //!
-//! A file that adds rules but has no `[root]` applies to the archive as a whole. Its patterns are relative to the top
-//! of the archive, so the inherited patterns are rewritten to match at any depth.
+//! The table `[root]` makes patterns relative to a directory that holds one backup, wherever it is in the archive.
+//! A file that adds rules but has no `[root]` applies to the archive as a whole instead. Its patterns are relative to
+//! the top of the archive, so the inherited patterns are rewritten to match at any depth: `raft/*` becomes `**/raft/*`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -60,7 +61,7 @@ impl Checker<'_> {
         let applies_to_whole_archive = !table.has("root") && (table.has("detect") || !rules.is_empty());
         if applies_to_whole_archive {
             let inherited_root = set.root.take();
-            if let Some(RootRule { is_top: false, .. }) = inherited_root {
+            if let Some(RootRule { must_be_at_top: false, .. }) = inherited_root {
                 let detect = set.detect.iter_mut().flat_map(|detect| &mut detect.patterns);
                 let paths = set.rules.iter_mut().flat_map(|rule| rule.kind.paths_mut());
                 for pattern in detect.chain(paths) {
@@ -78,11 +79,14 @@ impl Checker<'_> {
     pub(super) fn finish(mut self, name: &str) -> Option<RuleSetContent> {
         self.sort_rules();
         let dependent = self.remove_dependent();
+        self.check_inherited_detect();
 
-        let checks =
+        let is_requirement =
             |kind: &RuleKind| matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Sequence(_));
-        let has_rules = self.set.rules.iter().any(|rule| checks(&rule.kind)) || self.set.archive.min_entries.is_some();
-        // A rule set that declines needs no rules, and the rules of an invalid base are unknown.
+        let has_rules =
+            self.set.rules.iter().any(|rule| is_requirement(&rule.kind)) || self.set.archive.min_entries.is_some();
+        // A rule set with `declines` only says that it cannot check the layout, so it needs no rules. If the base is
+        // invalid, the rules may well be there.
         let needs_rules = self.set.declines.is_none() && !self.is_base_invalid;
         if needs_rules && !has_rules {
             self.problems.missing(
@@ -107,6 +111,7 @@ impl Checker<'_> {
     /// inherited rules stay ahead of the file's own.
     fn sort_rules(&mut self) {
         let position = |key: &str| RULES.iter().position(|(known, _)| *known == key);
+        // The relations are last in `RULES`, so `min` gives them all the position of the first one.
         let first_relation = position("pair");
         self.set.rules.sort_by_key(|rule| position(rule.table).min(first_relation));
     }
@@ -137,7 +142,11 @@ impl Checker<'_> {
                 break;
             }
         }
+        removed
+    }
 
+    /// Reports each condition of an inherited `[detect]` that needs a captured value which no longer exists.
+    fn check_inherited_detect(&self) {
         if self.inherits_detect
             && let Some(detect) = &self.set.detect
         {
@@ -147,6 +156,5 @@ impl Checker<'_> {
                     .invalid(&self.extends, format!("inherited [detect] needs `{name}`, which this file removes"));
             }
         }
-        removed
     }
 }

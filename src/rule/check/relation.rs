@@ -70,7 +70,8 @@ impl Checker<'_> {
     /// Warns that a relation is dropped because `key` is an empty list. This is not an error, because existing rule
     /// files must still load.
     ///
-    /// Callers need not rule out a missing or mistyped `key`: that is an error, and an invalid file has no warnings.
+    /// This is also called if `key` is missing or has the wrong type. The warning is then wrong but harmless: such a
+    /// file is invalid, and the warnings of an invalid file are discarded.
     fn warn_about_empty_list(&self, relation: &str, table: &TableReader<'_>, key: &str) {
         let message = format!("this [[{relation}]] checks nothing, because `{key}` is empty");
         let help = format!("name an [[entry]] rule in `{key}`, or remove the [[{relation}]]");

@@ -1,8 +1,8 @@
 //! Warns about probes whose results no other rule uses.
 //!
-//! Only a `[[reference]]` resolves references, only a `[[pair]]` compares keys and certificates, only a `[[raft]]`
-//! checks the files of a Raft log together, only a `[[checksums]]` compares files with a list, and only a `[[capture]]`
-//! keeps facts.
+//! A probe checks the content of one member. Some probes also extract data that only matters if another table of the
+//! rule file, its *consumer*, uses it. For example, the probe `private-key` reads a key, but only a `[[pair]]` compares
+//! that key with its certificate. Without the `[[pair]]`, the file checks less than its author probably expects.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -67,6 +67,7 @@ pub(super) fn add_warnings(
 fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
     // If a registry stores its blobs by identifier, their digests are in another backup and cannot be resolved here.
     let blobs: &[&str] = if uses_probe(set, "registry-id-blob") { &[] } else { &["registry-blob", "registry-link"] };
+    // A `[[raft]]` needs a log, so it is only suggested for snapshots and keys if the rule set also reads a log.
     let logs: &[&str] = if uses_probe(set, "raft-log") { &["raft-log", "raft-snapshot", "swarm-key"] } else { &[] };
     [
         Consumer {
@@ -135,8 +136,8 @@ impl Consumer {
     }
 }
 
-/// Returns whether a `[[pair]]` would have anything to compare. It would not for a single certificate, or for keys in a
-/// rule set without certificates.
+/// Returns whether a `[[pair]]` would have anything to compare. It needs a certificate, and also a key or a second
+/// certificate.
 fn can_be_paired(unused: &[&Rule], set: &RuleSetContent) -> bool {
     let has_counterpart = unused.len() > 1 || unused.iter().any(|rule| has_probe(rule, &["private-key"]));
     has_counterpart && uses_probe(set, "certificate")

@@ -63,15 +63,17 @@ impl Checker<'_> {
         Conditions(conditions)
     }
 
-    /// Reports a group that no capture defines.
+    /// Reports a problem unless a `[[capture]]` defines the named value (the group) `name`.
     pub(super) fn check_group(&self, name: &str, span: &Range<usize>) {
-        // A capture of this file defines its groups before it is added to `self.set`.
+        // `self.set` may still lack captures of this file, because all captures are read before the first one is added.
+        // Their groups are already in `first_uses`, though.
         let defined_here = self.first_uses.keys().filter_map(|key| match key {
             UniqueName::Group(group) => Some(group.as_str()),
             _ => None,
         });
         let groups: Vec<&str> = defined_here.chain(self.set.groups()).collect();
-        if self.has_invalid_capture || self.is_base_invalid || groups.contains(&name) {
+        let may_have_unknown_groups = self.has_invalid_capture || self.is_base_invalid;
+        if may_have_unknown_groups || groups.contains(&name) {
             return;
         }
         let message = format!("no capture defines `{name}`");

@@ -1,4 +1,6 @@
 //! Turns the paths of members into patterns that also match those of the next backup.
+//!
+//! Parts of a name that probably change become `*`, so `dump-2021-09-13.sql` gives `dump-*.sql`.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::LazyLock;
@@ -44,14 +46,15 @@ pub(super) fn patterns(members: &[&DraftMember]) -> BTreeSet<String> {
     let all_archives = patterns.values().fold(0, |union, archives| union | archives);
 
     if patterns.values().any(|archives| *archives != all_archives) {
-        // Some patterns occur only in some archives. Even a short number may be the cause, so all numbers in those
-        // paths become `*`.
+        // Some patterns occur only in some archives. The cause may be a short number that `usual_pattern` keeps, such
+        // as `web1` in one archive and `web2` in another. All numbers in those paths therefore become `*`.
         let without_numbers = |member: &DraftMember| pattern(&member.path, 1);
-        let differing = members.iter().filter(|member| patterns.get(&usual_pattern(member)) != Some(&all_archives));
-        let differing: HashSet<String> = differing.map(|member| without_numbers(member)).collect();
+        let is_in_all_archives = |member: &DraftMember| patterns.get(&usual_pattern(member)) == Some(&all_archives);
+        let differing_members = members.iter().filter(|member| !is_in_all_archives(member));
+        let widened_patterns: HashSet<String> = differing_members.map(|member| without_numbers(member)).collect();
         patterns = with_archives(members, |member| {
             let pattern = without_numbers(member);
-            if differing.contains(&pattern) { pattern } else { usual_pattern(member) }
+            if widened_patterns.contains(&pattern) { pattern } else { usual_pattern(member) }
         });
 
         for depth in 0..MAX_DEPTH {
@@ -107,10 +110,10 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
         push_literal(name.get(at..word.start().saturating_add(constant)).unwrap_or_default(), out);
         // If only separators follow the previous `*`, that `*` covers this word as well. A date thus becomes a single
         // `*`.
-        let is_separator = |character| SEPARATORS.contains(&character);
-        match last_star.filter(|end| out.get(*end..).is_some_and(|text| text.chars().all(is_separator))) {
-            Some(end) => out.truncate(end),
-            None => out.push('*'),
+        let is_only_separators = |text: &str| text.chars().all(|character| SEPARATORS.contains(&character));
+        match last_star {
+            Some(end) if out.get(end..).is_some_and(is_only_separators) => out.truncate(end),
+            _ => out.push('*'),
         }
         last_star = Some(out.len());
         at = word.end();
@@ -122,12 +125,15 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
 /// prefix, such as 6 for `backup1631549510`, or `None` if the whole word is constant.
 fn constant_bytes(word: &[u8], min_number: usize) -> Option<usize> {
     let letters = word.iter().position(u8::is_ascii_digit)?;
-    let is_identifier = word.len() == SWARM_ID_BYTES || word.len() >= MIN_HEX_BYTES && is_hex(word);
-    if is_identifier {
+    let is_hex_identifier = word.len() >= MIN_HEX_BYTES && is_hex(word);
+    if is_hex_identifier || word.len() == SWARM_ID_BYTES {
         return Some(0);
     }
-    let is_variable = letters == 0 || word.contains(&b'.') || word.len().saturating_sub(letters) >= min_number;
-    is_variable.then_some(letters)
+
+    let starts_with_digit = letters == 0;
+    let is_version = word.contains(&b'.');
+    let has_long_number = word.len().saturating_sub(letters) >= min_number;
+    (starts_with_digit || is_version || has_long_number).then_some(letters)
 }
 
 /// Returns whether `word` is a hexadecimal number or a UUID.

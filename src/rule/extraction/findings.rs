@@ -1,9 +1,12 @@
 //! Findings of the extraction check, grouped so that rule sets can apply their policies.
+//!
+//! The extraction check predicts what extracting an archive would do. A *policy* is a key of a rule file's `[archive]`
+//! table, such as `paths = "safe"`, and sets the severity of some of these findings.
 
 use veritar_core::code::{Code, Severity};
 use veritar_core::{CappedFindings, Depth, Entry, Finding, Location, to_u64};
 
-/// The subject of a finding. It decides which policy applies: a policy is a key of a rule file's `[archive]` table.
+/// The subject of a finding. It decides which policy applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FindingTopic {
     /// The path itself is unsafe. `archive.paths` applies; without a rule set, this is a warning.
@@ -25,7 +28,7 @@ pub enum FindingTopic {
 /// Findings with the same topic, code and severity.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FindingGroup {
-    /// The policy that applies.
+    /// The subject of the findings, which decides the policy that applies.
     pub topic: FindingTopic,
     /// The first findings, in the order of the archive.
     pub findings: Vec<Finding>,

@@ -1,5 +1,8 @@
 //! Checks the targets of hard links. A hard link can only be extracted if its target is an earlier member that is not a
 //! directory.
+//!
+//! The *places* of a member are the paths at which an extractor may create it, after following earlier symbolic links.
+//! The *path index* holds the paths and types of all members so far.
 
 use std::borrow::Cow;
 
@@ -116,9 +119,11 @@ impl ExtractionCheck {
         let mut leads_outside =
             self.symlinks.resolve(&ExtractedPath::default(), target, FinalLink::Follow).leads_outside;
         for place in places {
-            for target in symlink_targets {
-                self.symlinks.add(place, target, false);
-                leads_outside |= self.resolve_link(place, target).leads_outside;
+            // If the system links to the symbolic link itself, `place` becomes a symbolic link with the same target.
+            // A relative target then starts from another directory, and may lead outside from there.
+            for symlink_target in symlink_targets {
+                self.symlinks.add(place, symlink_target, false);
+                leads_outside |= self.resolve_link(place, symlink_target).leads_outside;
             }
             self.leave_plain_directory(place.path());
         }

@@ -43,12 +43,14 @@ impl MemberChecks {
     pub(super) fn check(&mut self, entry: &Entry<'_>, name: &[u8]) {
         self.check_name(entry, name);
         let path = || escaped_short(entry.path);
-        // Python stores the top directory as `/` if its name is empty. All programs extract it as `.`.
+        // Python's tarfile stores the top directory as `/` if its name is empty. All programs extract it as `.`.
         let is_top = entry.kind == EntryKind::Directory && entry.path == b"/";
         if entry.path.starts_with(b"/") && !is_top {
             self.absolute.add(entry, path);
         }
 
+        let is_world_writable = entry.mode & WORLD_WRITABLE != 0;
+        let is_sticky = entry.mode & STICKY != 0;
         match entry.kind {
             // Overlay file systems mark a deleted file with device 0/0, which is called a whiteout. Whiteouts are as
             // harmless as FIFOs, and share their finding.
@@ -57,14 +59,12 @@ impl MemberChecks {
             EntryKind::Character | EntryKind::Block => self.devices.add(entry, path),
             // A sticky directory is harmless, because users can delete only their own files in it. So is set-group-ID
             // on a directory, which only makes new files inherit its group.
-            EntryKind::Directory if entry.mode & (WORLD_WRITABLE | STICKY) == WORLD_WRITABLE => {
-                self.world_writable.add(entry, path);
-            }
+            EntryKind::Directory if is_world_writable && !is_sticky => self.world_writable.add(entry, path),
             _ if entry.kind.is_file() => {
                 if entry.mode & SET_ID != 0 {
                     self.set_id.add(entry, path);
                 }
-                if entry.mode & WORLD_WRITABLE != 0 {
+                if is_world_writable {
                     self.world_writable.add(entry, path);
                 }
             }

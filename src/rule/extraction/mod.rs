@@ -133,6 +133,7 @@ impl ExtractionCheck {
         self.members.check(entry, name);
         let previous = self.paths.add_member(self.paths.hash(path), kind);
         self.check_duplicate(entry, path, kind, previous);
+        // Each path is checked for collisions once. A path that was only written through a link has not been checked.
         if matches!(previous, Previous::Nothing | Previous::Kind(PathKind::LinkedFile)) {
             self.check_collision(entry, path);
         }
@@ -146,6 +147,7 @@ impl ExtractionCheck {
             self.check_kind(entry, previous, kind);
         }
 
+        // Update the cached plain directory. The members after a directory are probably inside it.
         if kind != PathKind::Directory {
             self.leave_plain_directory(path);
         } else if has_plain_parent && !follows_links {
@@ -255,11 +257,12 @@ impl ExtractionCheck {
             return true;
         }
 
-        let mut blocking = None;
+        let mut non_directory_parent = None;
         // Hashing each parent takes quadratic time, so only paths within the limits are checked.
         let depth = to_u64(parent.split(|byte| *byte == b'/').count());
         let is_checked = to_u64(parent.len()) <= self.max_path_bytes && depth <= self.max_path_depth;
         let mut directory = if is_checked { parent } else { &[] };
+        // Walk up to the first parent that is already known. Its own parents were checked when it was added.
         while !directory.is_empty() {
             match self.paths.add_implied(self.paths.hash(directory), PathKind::ImpliedDirectory) {
                 Previous::Nothing => {
@@ -269,7 +272,7 @@ impl ExtractionCheck {
                 }
                 Previous::Unknown => {}
                 Previous::Kind(PathKind::File | PathKind::Special) => {
-                    blocking = Some(directory);
+                    non_directory_parent = Some(directory);
                     break;
                 }
                 Previous::Kind(_) => break,
@@ -278,7 +281,7 @@ impl ExtractionCheck {
         }
 
         let is_plain = self.symlinks.move_without_links(&mut self.plain_directory, parent);
-        if is_plain && let Some(path) = blocking {
+        if is_plain && let Some(path) = non_directory_parent {
             let message = || format!("parent {} is an earlier member, but not a directory", escaped_short(path));
             self.findings.add(FindingTopic::Other, &code::ENTRY_KIND_CHANGED, Severity::Error, entry, message);
         }
@@ -317,6 +320,7 @@ impl ExtractionCheck {
         let destination = redirected.as_ref().unwrap_or(&created);
         let follows_links = destination.follows_links || destination.is_endless;
 
+        // A path that leads outside without any link, such as `../x`, has already been reported as unsafe.
         if destination.leads_outside && follows_links {
             self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
         } else if destination.is_endless {
@@ -349,9 +353,11 @@ impl ExtractionCheck {
         follows_links
     }
 
-    /// Returns whether the symbolic link that `path` goes through has an existing target: the extraction directory, or
-    /// an indexed path of any kind. `places` are the places that `path` may resolve to, and one with an existing target
-    /// is enough. If the path index is incomplete, the target is assumed to exist.
+    /// Returns whether the symbolic link that `path` goes through points to something that exists. For `link/a` with
+    /// `link -> data`, `data` must be in the path index. The extraction directory itself always exists.
+    ///
+    /// `places` are the places that `path` may resolve to, and one with an existing target is enough. If the path index
+    /// is incomplete, the target is assumed to exist.
     fn link_target_exists(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
         if self.paths.untracked > 0 {
             return true;
@@ -363,7 +369,8 @@ impl ExtractionCheck {
     }
 
     /// Adds `places` to the path index. They are the destinations of a member that is written through links. If an
-    /// earlier member is at one of them, reports that it is overwritten.
+    /// earlier member is at one of them, reports that it is overwritten. `is_certain` says that all extractors would
+    /// overwrite it, which adds an error.
     fn check_overwritten<'p>(
         &mut self,
         entry: &Entry<'_>,
@@ -389,20 +396,28 @@ impl ExtractionCheck {
     /// Adds `place` and its parents to the path index, for a member that is written there through a link. Returns
     /// whether something other than a directory was already at `place`.
     fn add_linked(&mut self, place: &ExtractedPath, kind: EntryKind) -> bool {
-        let mut path = place.path();
+        let path = place.path();
         let kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
         let previous = self.paths.add_implied(self.paths.hash(path), kind);
         let is_replaced = matches!(previous, Previous::Kind(previous) if !previous.is_directory());
         // Hashing each parent takes quadratic time, as in `check_parents`.
         let is_short = to_u64(path.len()) <= self.max_path_bytes;
-        // Add the parents, from the innermost one up to the first that is already known.
-        let mut is_new = previous == Previous::Nothing && is_short;
-        while is_new {
-            path = parent_path(path);
-            is_new = !path.is_empty()
-                && self.paths.add_implied(self.paths.hash(path), PathKind::ImpliedDirectory) == Previous::Nothing;
+        if previous == Previous::Nothing && is_short {
+            self.add_implied_parents(path);
         }
         is_replaced
+    }
+
+    /// Adds the parents of `path` to the path index, from the innermost one up to the first that is already known.
+    fn add_implied_parents(&mut self, path: &[u8]) {
+        let mut parent = parent_path(path);
+        while !parent.is_empty() {
+            let previous = self.paths.add_implied(self.paths.hash(parent), PathKind::ImpliedDirectory);
+            if previous != Previous::Nothing {
+                break;
+            }
+            parent = parent_path(parent);
+        }
     }
 
     /// Forgets the cached plain directory if it is at or below `path`, which is no longer a directory.
@@ -417,9 +432,9 @@ impl ExtractionCheck {
         let (mut leads_outside, mut is_endless) = (false, false);
         for place in places {
             // Systems may refuse to replace an earlier file or directory by a link, so the link may not exist there.
-            let is_other = |kind| kind != PathKind::Symlink;
-            let is_occupied = matches!(previous, Previous::Kind(kind) if is_other(kind))
-                || self.paths.kind(self.paths.hash(place.path())).is_some_and(is_other);
+            let is_not_symlink = |kind| kind != PathKind::Symlink;
+            let is_occupied = matches!(previous, Previous::Kind(kind) if is_not_symlink(kind))
+                || self.paths.kind(self.paths.hash(place.path())).is_some_and(is_not_symlink);
             self.symlinks.add(place, entry.link, is_occupied);
             self.leave_plain_directory(place.path());
             let target = self.resolve_link(place, entry.link);

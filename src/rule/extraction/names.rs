@@ -11,14 +11,14 @@ use unicode_normalization::UnicodeNormalization as _;
 /// because nearly all programs extract it as a relative one.
 pub(super) fn unsafe_reason(path: &[u8]) -> Option<&'static str> {
     // These two fast scans rule out nearly all paths.
-    let special = path
+    let has_special_byte = path
         .iter()
         .fold(0_u8, |found, byte| found | u8::from(*byte == 0) | u8::from(*byte == b'\\') | u8::from(*byte == b':'));
-    let double_dots = path
+    let has_double_dot = path
         .iter()
         .zip(path.iter().skip(1))
         .fold(0_u8, |found, (first, second)| found | u8::from(*first == b'.') & u8::from(*second == b'.'));
-    if special | double_dots == 0 {
+    if (has_special_byte | has_double_dot) == 0 {
         return None;
     }
 
@@ -138,7 +138,7 @@ pub(super) fn folded(path: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Whether HFS+ ignores a character when it compares names.
+/// Whether HFS+, the older file system of macOS, ignores a character when it compares names.
 fn is_ignored(character: char) -> bool {
     matches!(character, '\u{200B}'..='\u{200F}' | '\u{202A}'..='\u{202E}' | '\u{206A}'..='\u{206F}' | '\u{FEFF}')
 }

@@ -47,7 +47,7 @@ impl PathKind {
 pub(super) enum Previous {
     Nothing,
     Kind(PathKind),
-    /// The index is full.
+    /// The path is not in the index, but the index is full and may have left it out.
     Unknown,
 }
 
@@ -122,7 +122,8 @@ impl PathIndex {
     /// Adds the folded form of a new path. Returns an earlier path with the same folded form, if there is one.
     pub(super) fn find_collision(&mut self, path: &[u8]) -> Option<Collision> {
         if is_folded(path) {
-            // `kinds` already holds this path, so nothing has to be added.
+            // A path such as `readme` is its own folded form, which `kinds` already holds. It can only collide with a
+            // path that had to be folded, such as `README`.
             if self.text_positions.is_empty() {
                 return None;
             }

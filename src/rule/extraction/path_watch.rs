@@ -1,8 +1,10 @@
 //! Finds out whether a member is overwritten by a later member of the same archive.
 //!
 //! `--inside` reads the first member with a given path, but a restore ends up with whatever was written there last,
-//! directly or through links. If the outcome is uncertain, the member counts as replaced, because the archive around a
-//! backup is often unsigned.
+//! directly or through links. The outer archive is often unsigned, so anyone could append a member that replaces the
+//! verified one. If the outcome is uncertain, the member therefore counts as replaced.
+//!
+//! The *places* of a member are the paths at which an extractor may write it, after following earlier symbolic links.
 
 use veritar_core::{Entry, EntryKind, Limits, composed, normalized};
 
@@ -29,11 +31,13 @@ impl PathWatch {
         let path = normalized(entry.path);
         let path = composed(&path);
         let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
-        if self.symlinks.is_empty() && !is_link && after_last_dot_dot(&path).is_none() {
+        let needs_resolution = is_link || !self.symlinks.is_empty() || after_last_dot_dot(&path).is_some();
+        if !needs_resolution {
             return self.is_changed_at(&path, entry.kind);
         }
 
         let places = self.destinations(&path, entry.kind);
+        // The member's places become aliases if it is the watched member itself, or a hard link to it.
         let is_alias = match entry.kind {
             EntryKind::Symlink => {
                 self.add_symlink(&places.inside, &composed(entry.link));

@@ -22,8 +22,9 @@ const MAX_PLACES: usize = 16;
 
 // The limit `symlink-steps` says how many links one path may go through. The next three constants are multiplied by it.
 //
-// In addition, all paths of an archive share a *work budget*, which is counted in components. Each path first earns an
-// allowance, which is credited to the budget. The components that its resolution reads are then deducted.
+// In addition, all paths of an archive share a *work budget*, which is counted in components. Each path adds a small
+// allowance to the budget, and the components that its resolution reads are deducted. A few expensive paths are thus
+// resolved in full, but the total work stays proportional to the size of the archive.
 
 /// The number of components that resolving a path may read, for each allowed link.
 const COMPONENTS_PER_LINK: u64 = 128;
@@ -241,7 +242,8 @@ impl SymlinkTable {
         self.get(place).map(|link| link.targets.clone()).unwrap_or_default()
     }
 
-    /// Adds a link. `may_be_replaced` means that another member had the path `place` before.
+    /// Adds a link. `may_be_replaced` means that another member has the same path, so that `place` may end up as
+    /// something other than a link.
     pub(super) fn add(&mut self, place: &ExtractedPath, target: &[u8], may_be_replaced: bool) {
         // Operating systems end the target at the first NUL byte.
         let target = target.split(|byte| *byte == 0).next().unwrap_or_default();
@@ -309,7 +311,7 @@ impl SymlinkTable {
         final_link: FinalLink,
     ) -> Resolution {
         let mut resolution = Resolution::default();
-        if is_absolute_anywhere(path) {
+        if always_leads_outside(path) {
             resolution.leads_outside = true;
             return resolution;
         }
@@ -346,6 +348,7 @@ impl SymlinkTable {
                 if branch.links_followed >= self.max_steps {
                     resolution.is_endless = true;
                 } else {
+                    // Each new branch copies the path so far, which is charged to the budget.
                     let copied = branch.place.path.len().saturating_mul(link.targets.len()) / BYTES_PER_COMPONENT;
                     *components_left = components_left.saturating_sub(to_u64(copied));
                     follow(link, &branch, &mut branches, &mut branches_left, &mut resolution);
@@ -369,7 +372,7 @@ fn follow<'a>(
     resolution: &mut Resolution,
 ) {
     for target in &link.targets {
-        if is_absolute_anywhere(target) {
+        if always_leads_outside(target) {
             resolution.leads_outside = true;
         } else if target.len() >= MAX_TARGET_BYTES || *branches_left == 0 {
             resolution.is_endless = true;
@@ -385,7 +388,7 @@ fn follow<'a>(
 
 /// Removes empty and `.` components from a link target. If nothing remains, the result is `.`.
 fn without_dots(target: &[u8]) -> Cow<'_, [u8]> {
-    if target.len() >= MAX_TARGET_BYTES || is_absolute_anywhere(target) {
+    if target.len() >= MAX_TARGET_BYTES || always_leads_outside(target) {
         return Cow::Borrowed(target);
     }
     let short = normalized(target);
@@ -394,10 +397,10 @@ fn without_dots(target: &[u8]) -> Cow<'_, [u8]> {
 
 /// Returns whether a path leads outside regardless of where it starts: it is absolute on Unix or Windows, or it
 /// combines backslashes with `..`.
-fn is_absolute_anywhere(path: &[u8]) -> bool {
+fn always_leads_outside(path: &[u8]) -> bool {
     if path.starts_with(b"/") || path.starts_with(b"\\") || has_drive_letter(path) {
         return true;
     }
-    // `a\..` stays inside, but telling it apart is not worth the effort.
+    // On Windows, `..\x` leads outside. A harmless path such as `a\..` is treated alike, for simplicity.
     path.contains(&b'\\') && path.split(|byte| matches!(byte, b'/' | b'\\')).any(|part| part == b"..")
 }
