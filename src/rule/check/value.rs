@@ -99,8 +99,13 @@ impl Checker<'_> {
             Some(Spanned { value: 0, span }) if quantity == Quantity::Count => {
                 self.problems.invalid_with_help(span, "`max = 0` allows no entry", "use [[forbidden]] instead");
             }
-            // A maximum size of 0 is accepted without being compared with the minimum.
-            Some(Spanned { value: 0, .. }) => {}
+            // This is only a warning, because existing rule files must still load. Such a file can be in use: its rule
+            // passes as long as the member is optional and absent.
+            Some(Spanned { value: 0, span }) if min > 0 => {
+                let message = format!("no file can have this size: the maximum 0 is below the minimum {min}");
+                let help = "remove `max` to allow any larger size, or `min` to require an empty file";
+                self.warnings.invalid_with_help(span, message, help);
+            }
             Some(Spanned { value, span }) if *value < min => {
                 self.problems.invalid(span, format!("the maximum {value} is below the minimum {min}"));
             }
@@ -187,5 +192,25 @@ impl Checker<'_> {
         let help = suggestion(&word.value, &names, "use one of");
         self.problems.invalid_with_help(&word.span, format!("unknown {meaning} `{}`", word.value), help);
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::Limits;
+
+    use crate::parse::parse_rules;
+
+    #[test]
+    fn a_maximum_size_of_zero_below_the_minimum_loads_with_a_warning() {
+        let count_warnings = |size: &str| {
+            let header = "schema = 1\nid = 'test'\ntitle = 'Test'\nproduct = 'test'\n";
+            let text = format!("{header}[[entry]]\nid = 'a'\npath = 'a'\nwhy = 'It is needed.'\nsize = {size}\n");
+            parse_rules("test.toml", &text, &Limits::default()).ok().map(|set| set.warnings().len())
+        };
+        assert_eq!(count_warnings("{ min = 5, max = 0 }"), Some(1));
+        assert_eq!(count_warnings("{ min = 0, max = 0 }"), Some(0));
+        assert_eq!(count_warnings("{ max = 0 }"), Some(0));
+        assert_eq!(count_warnings("{ min = 5, max = 1 }"), None);
     }
 }
