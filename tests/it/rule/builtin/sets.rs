@@ -1066,6 +1066,13 @@ fn deployments_that_are_only_named_like_those_of_harbor_pass() {
 }
 
 #[test]
+fn attribute_files_of_macos_are_not_taken_for_blobs() {
+    let mut members = containers::oci_layout();
+    add(&mut members, &format!("blobs/sha256/._{}", "0".repeat(64)), b"Mac OS X");
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
+}
+
+#[test]
 fn k0s_may_have_no_configuration_or_one_with_another_name() {
     let mut members = containers::k0s();
     rename(&mut members, "k0s.yaml", "cluster.yml");
