@@ -38,7 +38,15 @@ impl SidecarPatterns {
             [Component::Literal(name)] => Some(&**name),
             _ => None,
         });
-        names.collect()
+        // Several rules may name the same file, which must be read only once.
+        let mut distinct = Vec::new();
+        for name in names {
+            let name = name?;
+            if !distinct.contains(&name) {
+                distinct.push(name);
+            }
+        }
+        Some(distinct)
     }
 }
 
@@ -119,4 +127,15 @@ fn contains(children: &[Child], path: &[Component]) -> bool {
         }
         child.is_directory && child.path.children().is_ok_and(|children| contains(&children, below))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sidecar_file_that_several_rules_name_is_listed_once() {
+        let patterns = ["b", "a", "b"].map(|text| Pattern::parse(text.to_owned()).unwrap());
+        assert_eq!(SidecarPatterns(patterns.into()).names().unwrap(), [b"b", b"a"]);
+    }
 }

@@ -793,6 +793,10 @@ const CASES: &[Case] = &[
         put(members, "web.json", b"{\"kind\":\"Deployment\"}");
     }),
     case(VELERO, "state", "json/malformed", |members| add(members, "velero-backup.json", b"{")),
+    case(VELERO, "state-in-bucket", "rule/missing", |members| {
+        add(members, "shop-volumesnapshots.json.gz", &gzip(b"[]"));
+    }),
+    case(VELERO, "bucket-lists", "rule/unmatched", |members| add(members, "nginx-logs.gz", &gzip(b"x"))),
     case(VELERO, "partly-failed", "rule/forbidden", |members| {
         add(members, "velero-backup.json", b"{\"status\":{\"phase\":\"PartiallyFailed\"}}");
     }),
@@ -1090,6 +1094,8 @@ fn each_file_beside_a_backup_of_velero_is_read() {
     let volumes = ["podvolumebackups", "volumesnapshots", "csi-volumesnapshots"];
     let volumes = volumes.map(|name| folder.path().join(format!("shop-{name}.json.gz")));
     volumes.iter().for_each(|path| std::fs::write(path, gzip(b"[]")).unwrap());
+    assert_eq!(verify_file(&archive, 1).verdict, Verdict::Fail, "velero-backup.json is missing");
+    std::fs::write(folder.path().join("velero-backup.json"), r#"{"status":{"phase":"Completed"}}"#).unwrap();
     assert_eq!(verify_file(&archive, 1).verdict, Verdict::Pass);
     for path in &volumes {
         let whole = std::fs::read(path).unwrap();
