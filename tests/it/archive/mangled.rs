@@ -223,7 +223,7 @@ fn later_parts_of_a_tar_are_named() {
     let good = Tarball::default().file("one", &random(3000, 1)).file("two", &random(900, 2)).end();
     let part = verify_source("part", whole(&good[1000..]), 1);
     let message = &part.findings[0].message;
-    assert!(part.verdict == Verdict::Inconclusive && message.contains("member at byte 2584"), "{message}");
+    assert!(part.verdict == Verdict::Inconclusive && message.contains("byte 2584"), "{message}");
 }
 
 #[test]

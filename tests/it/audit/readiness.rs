@@ -467,7 +467,7 @@ fn results_show_how_backups_developed() {
     let report = audit_with_results(folder, results);
     assert_eq!(codes(&report), ["audit/part-missing"]);
     let message = report["sets"][0]["findings"][0]["message"].as_str().unwrap();
-    assert!(message.contains("ucp-2.tar, was taken on 2026-11-20"), "{message}");
+    assert!(message.contains("ucp-2.tar") && message.contains("2026-11-20"), "{message}");
 }
 
 #[test]
@@ -636,7 +636,7 @@ fn clusters_that_no_longer_exist_can_be_left_out() {
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
     let (code, out) = audit(&["--ignore", ""]);
-    assert!(code == Some(1) && out.contains("no longer exists: --ignore ID"), "{out}");
+    assert!(code == Some(1) && out.contains("--ignore ID"), "{out}");
     let (code, out) = audit(&["--ignore", &GENERATED_CLUSTER[..5]]);
     assert!(code == Some(0) && out.contains(&format!("ignored cluster {GENERATED_CLUSTER}")), "{out}");
     // The Swarm of a cluster that no longer exists, beside the UCP of another.

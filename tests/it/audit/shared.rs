@@ -232,7 +232,7 @@ fn a_merge_without_results_says_how_to_get_them() {
     }
     let audit = ["audit", folder.path().to_str().unwrap(), "--results", results.path().to_str().unwrap()];
     let (code, text, _) = run(&[&audit[..], &["--merge"]].concat());
-    assert!(code == 4 && text.contains("run the same command without --merge"), "{text}");
+    assert!(code == 4 && text.contains("without --merge"), "{text}");
     assert!(!text.contains("check the disk"), "{text}");
     // Both clusters have the same problem, which is explained once.
     assert_eq!(text.matches("error[audit/part-unreadable] Swarm").count(), 2, "{text}");

@@ -3,6 +3,7 @@
 use std::process::Output;
 
 use super::swarm::Machine;
+use crate::support::launch::text;
 
 /// Runs a plan. The tests use two swarms instead of two products, because only the order matters.
 fn run_plan(machine: &Machine, plan: &str, args: &[&str]) -> Output {
@@ -17,10 +18,6 @@ const COMMON: &str = "[common]\nto = \"ROOT/backups\"\npassphrase-file = [\"ROOT
 const FIRST: &str =
     "[[swarm]]\nname = \"first\"\nstop-command = \"stop\"\nstart-command = \"start\"\nprefix = \"swarm\"\n";
 const SECOND: &str = "[[swarm]]\nname = \"second\"\nlive = true\nleave-locked = false\n";
-
-fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
-}
 
 #[test]
 fn backups_run_in_the_order_of_the_plan() {

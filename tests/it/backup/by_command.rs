@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::fixture::FakeProgram;
 use crate::support::launch::veritar;
+use crate::support::wait::wait_for_file;
 use crate::support::{corpus, program};
 
 const PASSPHRASE: &str = "twelve or more, by all means";
@@ -148,14 +149,6 @@ fn assert_not_in_arguments(secrets: &[&str]) {
     assert!(seen > 1);
 }
 
-fn wait_for(path: &Path) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !path.exists() {
-        assert!(Instant::now() < deadline, "{} was not created", path.display());
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
 /// Creates a file, and waits for another one.
 const WAITS: &str = "touch \"$here/begun\"; while ! test -e \"$here/go\"; do sleep 0.05; done; ";
 
@@ -198,7 +191,7 @@ fn arguments_of_processes_have_no_secrets() {
         &format!("{WAITS}head -c 5000000 /dev/zero; echo \"bad: $UCP_PASSPHRASE\" >&2; exit 1"),
     );
     let child = machine.command(&["ucp", "--encrypt-by-product", "--passphrase-file", "passphrase"]).spawn().unwrap();
-    wait_for(&machine.docker.folder().join("begun"));
+    wait_for_file(&machine.docker.folder().join("begun"));
     assert_not_in_arguments(&[PASSPHRASE]);
     machine.docker.add_file("go", b"");
     let (code, output) = machine.end(child);
@@ -215,7 +208,7 @@ fn arguments_of_processes_have_no_secrets() {
         .args(["--ucp-password-file", "password", "--passphrase-file", "passphrase"])
         .spawn()
         .unwrap();
-    wait_for(&machine.docker.folder().join("begun"));
+    wait_for_file(&machine.docker.folder().join("begun"));
     assert_not_in_arguments(&[PASSPHRASE, PASSWORD]);
     machine.docker.add_file("go", b"");
     let (code, output) = machine.end(child);
@@ -321,7 +314,7 @@ fn a_signal_terminates_the_product_and_leaves_no_archive() {
         let script = format!("echo $$ > \"$here/product\"; {}; {WAITS}", good());
         let machine = Machine::ucp(&["mirantis/ucp:3.4.5", "backup", "--no-passphrase"], &script);
         let child = machine.command(&["ucp", "--unencrypted"]).spawn().unwrap();
-        wait_for(&machine.docker.folder().join("begun"));
+        wait_for_file(&machine.docker.folder().join("begun"));
         let sent = Command::new("kill").args(["-s", signal, &child.id().to_string()]).status().unwrap();
         assert!(sent.success());
         let (code, output) = machine.end(child);

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::process::{Output, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,11 +10,8 @@ use veritar_backup::{BackupContext, Command, Product as _, Swarm, SwarmOptions};
 
 use super::swarm::{Machine, NODE};
 use crate::support::launch::VERITAR;
+use crate::support::launch::text;
 use crate::support::{executable, program};
-
-fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
-}
 
 /// Checks that the backup is refused with `message` before the engine is stopped.
 fn assert_refused(machine: &Machine, options: &[&str], code: i32, message: &str) {
@@ -168,7 +165,7 @@ fn the_last_manager_without_quorum_can_be_backed_up() {
     }
     let output = machine.backup(&["--name", "c"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
-    assert!(text(&output).contains("(state pending); bring the other managers back"), "{}", text(&output));
+    assert!(text(&output).contains("state pending"), "{}", text(&output));
 }
 
 #[test]

@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use super::products_live::{Containers, import_image};
-use super::swarm_live::{backup, names, text};
+use super::swarm_live::{backup, names};
 use crate::support::engine::Engine;
+use crate::support::launch::text;
 use crate::support::ports::port;
 use crate::support::program;
 

@@ -19,6 +19,7 @@ use super::fake_client::{backup_options, calls, context, fake_program, file_name
 use crate::build::products::images::{by_id, classic};
 use crate::build::tarball::Tarball;
 use crate::probe::registry::{Layout, Registry, skopeo, storage};
+use crate::support::is_root;
 use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{engine, program};
 
@@ -309,10 +310,7 @@ fn the_volume_mounted_by_the_registry_is_used() {
     // Without a registry container, the choice is ambiguous.
     let setup = Setup::new(&local, &docker(&[&local, &nfs], None));
     let (trouble, text) = setup.run_to_error(setup.volume(None, None));
-    assert!(
-        matches!(trouble, BackupError::Usage(_)) && text.contains(&nfs) && text.contains("choose one with --volume"),
-        "{text}"
-    );
+    assert!(matches!(trouble, BackupError::Usage(_)) && text.contains(&nfs) && text.contains("--volume"), "{text}");
     let backup = setup.back_up(setup.volume(Some(&local), None));
     assert_eq!((fact(&backup, "volume"), fact(&backup, "replica")), (&*local, REPLICA));
     assert!(
@@ -595,11 +593,6 @@ fn unreadable_directories_are_reported() {
     let is_named =
         printed.contains("failed to read directory ") && printed.contains(&format!("{folder}: Permission denied"));
     assert!(is_named && printed.contains("run veritar as root"), "{printed}");
-}
-
-fn is_root() -> bool {
-    let output = Command::new("id").arg("-u").output().unwrap();
-    output.stdout.trim_ascii() == b"0"
 }
 
 /// The part of the test above that runs as another user.

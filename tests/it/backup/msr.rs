@@ -16,6 +16,7 @@ use veritar_core::{KnownSecrets, Secret};
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
 use crate::build::products::{dtr, pack};
 use crate::support::launch::veritar;
+use crate::support::wait::wait_for;
 use crate::support::{passphrase, program};
 
 const NAME: &str = "msr-3.1.5-mymsr-1631549510+0200.tar";
@@ -396,11 +397,7 @@ fn a_signal_ends_kubectl() {
     let setup = Setup::new(&cases("head -c 400000 \"$here/good.tar\"; echo $$ > \"$here/pid\"; exec sleep 600"));
     let pid = setup.path().join("pid");
     let mut running = command(&setup).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    let begun = Instant::now();
-    while fs::read_to_string(&pid).unwrap_or_default().is_empty() {
-        assert!(begun.elapsed() < Duration::from_secs(60), "kubectl did not start");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_for("kubectl starts", || !fs::read_to_string(&pid).unwrap_or_default().is_empty());
     let kill = std::process::Command::new("kill").arg(running.id().to_string()).status().unwrap();
     assert!(kill.success());
     assert_eq!(running.wait().unwrap().code(), Some(143));

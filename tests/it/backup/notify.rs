@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,8 @@ use veritar_io::tls_provider;
 
 use super::swarm::Machine;
 use super::ucp_api::fake_ucp::Identity;
+use crate::support::http::read_request;
+use crate::support::launch::text;
 
 const UUID: &str = "5f1c2a7e-monitor";
 
@@ -27,10 +29,6 @@ fn read(machine: &Machine, name: &str) -> String {
 /// Others must not read the passphrase: that is a warning even with `--quiet`.
 fn protect_passphrase(machine: &Machine) {
     std::fs::set_permissions(machine.root().join("passphrase"), std::fs::Permissions::from_mode(0o600)).unwrap();
-}
-
-fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// A monitor that records the first line and the body of each request, and the fake commands that had run before.
@@ -78,23 +76,14 @@ impl Monitor {
 
 /// Reads a request, and closes the connection after the response: a status, and perhaps a body on the next line.
 fn answer(mut stream: impl Read + Write, status: &str) -> (String, String) {
-    let (mut bytes, mut buffer) = (Vec::new(), [0; 4096]);
-    loop {
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        if let Some((head, body)) = text.split_once("\r\n\r\n") {
-            let length = head.lines().find_map(|line| line.strip_prefix("Content-Length: "));
-            if body.len() >= length.map_or(0, |length| length.parse().unwrap()) {
-                let (status, body_sent) = status.split_once('\n').unwrap_or((status, ""));
-                stream.write_all(format!("HTTP/1.1 {status}\r\n\r\n{body_sent}").as_bytes()).unwrap();
-                stream.flush().unwrap();
-                return (head.lines().next().unwrap().to_owned(), body.to_owned());
-            }
-        }
-        match stream.read(&mut buffer) {
-            Ok(count) if count > 0 => bytes.extend_from_slice(&buffer[..count]),
-            _ => return ("no request".to_owned(), String::new()),
-        }
-    }
+    let Some(request) = read_request(&mut stream) else { return ("no request".to_owned(), String::new()) };
+
+    let (status, body) = status.split_once('\n').unwrap_or((status, ""));
+    stream.write_all(format!("HTTP/1.1 {status}\r\n\r\n{body}").as_bytes()).unwrap();
+    stream.flush().unwrap();
+
+    let request_line = request.head.lines().next().unwrap().to_owned();
+    (request_line, String::from_utf8_lossy(&request.body).into_owned())
 }
 
 #[test]

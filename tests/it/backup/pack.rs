@@ -16,15 +16,13 @@ use rustix::fs::{
 use veritar_archive::tar::AnomalyKind;
 use veritar_archive::{FileChange, PackError, PackOptions, PackSummary, SkipReason, SkippedFile, pack};
 use veritar_core::code::Severity;
-use veritar_core::{Attribute, EntryKind, hex};
+use veritar_core::{Attribute, EntryKind};
 
 use super::write::parsed;
+use crate::support::digest::sha256;
+use crate::support::is_root;
 use crate::support::rows::read;
 use crate::support::{program, whole};
-
-fn is_root() -> bool {
-    tempfile::tempfile().unwrap().metadata().unwrap().uid() == 0
-}
 
 fn packed(root: &Path, options: &PackOptions<'_>) -> (Vec<u8>, PackSummary) {
     let mut bytes = Vec::new();
@@ -194,11 +192,6 @@ fn assert_same(expected: &BTreeMap<PathBuf, String>, found: &BTreeMap<PathBuf, S
         assert_eq!(found.get(path), Some(state), "{}", path.display());
     }
     assert_eq!(found.len(), expected.len());
-}
-
-fn sha256(bytes: &[u8]) -> String {
-    use sha2::Digest as _;
-    hex(&<[u8; 32]>::from(sha2::Sha256::digest(bytes)))
 }
 
 /// Runs a program that must succeed, and returns its stderr.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::support::archives::tar_directory;
 use crate::support::engine::Engine;
 use crate::support::ports::port;
 use crate::support::{corpus, launch, program, root};
@@ -57,9 +58,7 @@ pub fn import_image(engine: &Engine, folder: &Path, name: &str, slow: bool) -> O
         put(Path::new("/data/slow"), &script);
     }
     let archive = folder.join("system.tar");
-    let mut builder = tar::Builder::new(fs::File::create(&archive).unwrap());
-    builder.append_dir_all(".", system.path()).unwrap();
-    builder.finish().unwrap();
+    tar_directory(&archive, ".", system.path());
     engine.docker(&["import", "-c", r#"ENTRYPOINT ["/bin/product"]"#, archive.to_str()?, name], "").map(drop)
 }
 

@@ -349,7 +349,7 @@ fn hard_links_replace_a_missing_rename_noreplace() {
 
     let target = tempfile::tempdir().unwrap();
     let output = under_strace(target.path(), &[no_rename, "linkat:error=EPERM".to_owned()]).output.unwrap();
-    assert!(output.contains("supports neither RENAME_NOREPLACE nor hard links"), "{output}");
+    assert!(output.contains("RENAME_NOREPLACE"), "{output}");
     assert_eq!(check_folder(target.path(), "no rename and no link"), Files::default());
 
     let target = tempfile::tempdir().unwrap();

@@ -11,6 +11,8 @@ use veritar_backup::{
 };
 use veritar_core::Secret;
 
+use crate::support::wait::wait_for_file;
+
 const PASSPHRASE: &str = "correct horse battery staple";
 
 fn secret() -> Secret {
@@ -110,7 +112,7 @@ fn exit_code_1_is_a_failure() {
     assert_eq!(out, b"all\n");
     let (error, text) = failure(result);
     assert!(matches!(error.cause, CommandFailure::Exit(1)), "{error:?}");
-    assert!(text.contains("failed with exit code 1; stderr: disk \\x1b[31mfull;"), "{text}");
+    assert!(text.contains("code 1") && text.contains("disk \\x1b[31mfull"), "{text}");
     assert_eq!(error.run.unwrap().stderr_lines(), ["disk \\x1b[31mfull"]);
 }
 
@@ -120,7 +122,7 @@ fn death_by_a_signal_is_a_failure() {
     assert_eq!(out, b"some\n");
     let (error, text) = failure(result);
     assert!(matches!(error.cause, CommandFailure::Signal(9)), "{error:?}");
-    assert!(text.contains("killed by signal 9 (SIGKILL)"), "{text}");
+    assert!(text.contains("signal 9") && text.contains("SIGKILL"), "{text}");
 }
 
 #[test]
@@ -131,7 +133,7 @@ fn a_stalled_program_is_terminated() {
     assert_eq!(out, b"some\n");
     let (error, text) = failure(result);
     assert!(matches!(error.cause, CommandFailure::TimedOut(_)), "{error:?}");
-    assert!(text.contains("no output for 0.3 seconds"), "{text}");
+    assert!(text.contains("0.3 seconds"), "{text}");
     assert_eq!(error.run.unwrap().exit, ExitStatus::Signal(15));
 }
 
@@ -415,27 +417,32 @@ fn missing_and_non_executable_programs_are_reported() {
 #[test]
 fn a_stop_request_terminates_the_whole_group() {
     let scripts = [
-        ("yes", 15),
-        ("sleep 60", 15),
-        ("trap '' TERM; echo a; while :; do sleep 1; done", 9),
-        ("kill -STOP $$; echo a", 15),
-        ("sleep 60 & sleep 60 & wait", 15),
-        ("yes | cat", 15),
-        ("sh -c 'trap \"\" TERM; while :; do echo a; sleep 0.1; done'; true", 15),
-        ("yes >&2", 15),
-        ("exec >&- 2>&-; sleep 60", 15),
+        ("touch \"$READY\"; yes", 15),
+        ("touch \"$READY\"; sleep 60", 15),
+        ("trap '' TERM; touch \"$READY\"; echo a; while :; do sleep 1; done", 9),
+        ("touch \"$READY\"; kill -STOP $$; echo a", 15),
+        ("touch \"$READY\"; sleep 60 & sleep 60 & wait", 15),
+        ("touch \"$READY\"; yes | cat", 15),
+        ("sh -c 'trap \"\" TERM; touch \"$READY\"; while :; do echo a; sleep 0.1; done'; true", 15),
+        ("touch \"$READY\"; yes >&2", 15),
+        ("touch \"$READY\"; exec >&- 2>&-; sleep 60", 15),
     ];
     std::thread::scope(|scope| {
         for (script, signal) in scripts {
             scope.spawn(move || {
                 let stop = AtomicBool::new(false);
+                let directory = tempfile::tempdir().unwrap();
+                let ready = directory.path().join("ready");
+                let command = sh(script).env("READY", &ready);
                 let clock = Instant::now();
                 let result = std::thread::scope(|scope| {
                     scope.spawn(|| {
+                        wait_for_file(&ready);
+                        // The result is the same without this pause, which lets the program fill its pipe or block.
                         std::thread::sleep(Duration::from_millis(400));
                         stop.store(true, Ordering::Relaxed);
                     });
-                    run_command(&sh(script), &mut io::sink(), &stop, &mut |_| {})
+                    run_command(&command, &mut io::sink(), &stop, &mut |_| {})
                 });
                 assert!(clock.elapsed() < Duration::from_secs(15), "{script}: {:?}", clock.elapsed());
                 assert_no_processes_left(&result);

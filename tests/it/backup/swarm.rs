@@ -3,9 +3,10 @@
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
+use crate::support::launch::text;
 use crate::support::launch::{VERITAR, veritar, wrapper};
+use crate::support::wait::wait_for;
 use crate::support::{by_tier, corpus, executable, is_nightly, program};
 
 const PASSPHRASE: &str = "nine quiet herons";
@@ -158,18 +159,6 @@ impl Machine {
         for name in names.iter().filter_map(|name| name.strip_suffix(".manifest.json")) {
             assert!(names.iter().any(|other| other == name), "{name} has a receipt but does not exist: {names:?}");
         }
-    }
-}
-
-fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
-}
-
-fn wait_for(what: &str, is_so: impl Fn() -> bool) {
-    let until = Instant::now() + Duration::from_secs(20);
-    while !is_so() {
-        assert!(Instant::now() < until, "timed out waiting for: {what}");
-        std::thread::sleep(Duration::from_millis(20));
     }
 }
 

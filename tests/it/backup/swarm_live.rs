@@ -5,6 +5,7 @@ use std::process::Output;
 
 use super::swarm_restore::restore;
 use crate::support::engine::Engine;
+use crate::support::launch::text;
 use crate::support::launch::veritar;
 use crate::support::ports::port;
 use crate::support::program;
@@ -30,10 +31,6 @@ pub fn backup(engine: &Engine, target: &Path, more: &[&str]) -> Output {
         .args(more)
         .output()
         .unwrap()
-}
-
-pub fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// Files in the folder that are not hidden.

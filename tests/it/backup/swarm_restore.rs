@@ -4,8 +4,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use super::swarm_live::{backup, names, objects, text};
+use super::swarm_live::{backup, names, objects};
 use crate::support::engine::Engine;
+use crate::support::launch::text;
 use crate::support::launch::veritar;
 use crate::support::ports::port;
 use crate::support::program;

@@ -4,6 +4,7 @@
 use std::process::{Command, Output};
 
 use super::swarm::Machine;
+use crate::support::launch::text;
 use crate::support::launch::{VERITAR, wrapper};
 
 /// Runs a backup with a small file system as its target, after `prepare`. `None` if this user cannot mount one.
@@ -28,10 +29,6 @@ fn backup(test: &str, machine: &Machine, megabytes: u32, prepare: &str) -> Optio
 fn names(machine: &Machine) -> Vec<String> {
     let names = std::fs::read_to_string(machine.root().join("backups.names")).unwrap();
     names.lines().filter(|name| !name.starts_with(".veritar")).map(str::to_owned).collect()
-}
-
-fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 #[test]

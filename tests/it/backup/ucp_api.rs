@@ -15,6 +15,7 @@ use veritar_backup::{
 use veritar_core::{KnownSecrets, Secret};
 
 use crate::support::launch::veritar;
+use crate::support::wait::wait_for;
 use crate::support::{by_tier, corpus, options, program};
 use fake_ucp::{FakeServer, Hook, ID, Identity, NODE, Reply, TOKEN, Ucp};
 
@@ -514,7 +515,8 @@ fn connection_errors_are_distinguished() {
         let mut socket = clear.accept().unwrap().0;
         let _ = socket.read(&mut [0; 4096]);
         let _ = socket.write_all(b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n");
-        std::thread::sleep(Duration::from_secs(1));
+        // Closing the socket before the client does could reset the connection and discard the response.
+        let _ = std::io::copy(&mut socket, &mut std::io::sink());
     });
     assert_contains(&setup.run_to_error(), &["the server does not speak TLS"]);
 }
@@ -525,9 +527,7 @@ fn stop_flag_interrupts_every_request() {
         let setup = Setup::new(&archive(), always(method, path, Reply::Hang(Duration::from_secs(60))));
         let (stop, ucp) = (Arc::clone(&setup.stop), Arc::clone(&setup.ucp.ucp));
         std::thread::spawn(move || {
-            while ucp.lock().unwrap().count(method, path) == 0 {
-                std::thread::sleep(Duration::from_millis(5));
-            }
+            wait_for("UCP receives the request", || ucp.lock().unwrap().count(method, path) > 0);
             stop.store(true, Ordering::Relaxed);
         });
         let clock = Instant::now();
@@ -545,9 +545,7 @@ fn stop_flag_interrupts_every_request() {
     setup.options.timing.poll_interval = Duration::from_secs(60);
     let (stop, ucp) = (Arc::clone(&setup.stop), Arc::clone(&setup.ucp.ucp));
     std::thread::spawn(move || {
-        while ucp.lock().unwrap().count("GET", STATUS) == 0 {
-            std::thread::sleep(Duration::from_millis(5));
-        }
+        wait_for("UCP receives the request", || ucp.lock().unwrap().count("GET", STATUS) > 0);
         std::thread::sleep(Duration::from_millis(200));
         stop.store(true, Ordering::Relaxed);
     });

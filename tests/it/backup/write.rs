@@ -6,8 +6,9 @@ use std::process::Command;
 use proptest::prelude::*;
 use veritar_archive::tar::write::{HeaderError, end_marker_bytes, padding_bytes, write_header, write_sparse_header};
 use veritar_archive::tar::{Anomaly, AnomalyKind, EndMarker, Frame, Parser, Region, Step};
-use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp, hex};
+use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp};
 
+use crate::support::digest::sha256;
 use crate::support::program;
 
 /// All fields of a member, and its content with holes as zeros.
@@ -598,11 +599,6 @@ fn unescaped(text: &str) -> Vec<u8> {
         }
     }
     bytes
-}
-
-fn sha256(bytes: &[u8]) -> String {
-    use sha2::Digest as _;
-    hex(&<[u8; 32]>::from(sha2::Sha256::digest(bytes)))
 }
 
 fn stored(folder: &Path, members: &[(Member, Vec<Region>)]) -> std::path::PathBuf {

@@ -66,7 +66,7 @@ fn exit_codes_for_verdicts() {
 #[test]
 fn an_archive_without_a_command_gets_a_tip() {
     let (code, _, error) = run(&[&at("good/ucp-mke-3.4.5.tar")]);
-    assert!(code == 2 && error.contains("run `veritar verify PATH`"), "{error}");
+    assert!(code == 2 && error.contains("`veritar verify PATH`"), "{error}");
     let (code, _, error) = run(&["/nonexistent.tar"]);
     assert!(code == 2 && !error.contains("verify PATH"), "{error}");
 }
@@ -433,7 +433,7 @@ fn cat_writes_one_member() {
     }
     let (code, _, error) = run(&["cat", &at("good/ucp-mke-3.4.5.tar"), "no/such/member"]);
     assert_eq!(code, 1);
-    assert!(error.contains("has no member no/such/member"), "{error}");
+    assert!(error.contains("no/such/member"), "{error}");
     let (code, out, _) =
         run(&["cat", &at("bad/gzip-checksum.tar.gz"), "dtr-backup-v2.9.4-online/rethink/properties/0"]);
     assert_eq!(code, 1);

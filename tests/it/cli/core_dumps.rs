@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::backup::swarm::Machine;
 use crate::support::launch::{VERITAR, wrapper};
+use crate::support::wait::wait_for_file;
 use crate::support::{corpus, program, scratch};
 
 /// Runs the command given as further arguments in `folder`, with core dumps of any size allowed.
@@ -31,14 +32,6 @@ fn kill(mut child: Child, signal: &str) -> ExitStatus {
     }
 }
 
-fn wait_for(path: &Path) {
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while !path.exists() {
-        assert!(Instant::now() < deadline, "{} was never created", path.display());
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
 #[test]
 fn no_core_dump_is_written() {
     for (signal, number) in [("ABRT", 6), ("SEGV", 11)] {
@@ -59,7 +52,7 @@ fn no_core_dump_is_written() {
         command.arg(VERITAR);
         machine.arguments(&mut command, &["--name", "a"]);
         let child = command.spawn().unwrap();
-        wait_for(&machine.root().join("begun"));
+        wait_for_file(&machine.root().join("begun"));
         let status = kill(child, signal);
         std::fs::write(machine.root().join("go"), "").unwrap();
         assert_eq!(status.signal(), Some(number), "{status}");

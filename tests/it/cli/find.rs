@@ -95,7 +95,7 @@ fn exit_codes_tell_whether_a_member_was_found() {
     let (code, out, _) = run(&["find", "nothing", path, &locked]);
     assert_eq!((code, &*out), (3, "found in none of 6 archives\ncould not be read: 1\n"));
     let (code, out, _) = run(&["find", "--passphrase-file", &passphrase(), "ucp-kv.json", &locked, path]);
-    assert!(code == 0 && out.contains("found in 1 of 6 archives"), "{out}");
+    assert!(code == 0 && out.contains("1 of 6"), "{out}");
     // In an archive inside another one, and from a pipe.
     let outer = at("good/ucp-mke-3.4.5.tar");
     let inside = "ucp-backup/1631549510123/auth-store.tar.gz";

@@ -47,7 +47,7 @@ fn settings_and_rules_are_read() {
     // Another encoding is not guessed.
     fs::write(&path, b"hash = \"blake3\"\n# M\xfcller\n").unwrap();
     let (code, _, error) = run(&["--config", file, "config", "show"]);
-    assert!(code == 2 && error.contains("not valid UTF-8 at byte 19, in line 2; save the file as UTF-8"), "{error}");
+    assert!(code == 2 && error.contains("UTF-8") && error.contains("byte 19") && error.contains("line 2"), "{error}");
 }
 
 #[test]

@@ -22,13 +22,13 @@ fn unauthenticated_archives_are_read_only_if_allowed() {
     assert!(out.contains("openpgp/no-integrity") && out.contains("--allow-unauthenticated"), "{out}");
     let (code, out, _) = with("verify", &["--allow-unauthenticated"]);
     assert_eq!(code, 0, "{out}");
-    assert!(out.contains("content was read unauthenticated"), "{out}");
+    assert!(out.contains("warning[openpgp/no-integrity]"), "{out}");
     assert_eq!(with("verify", &["--allow-unauthenticated", "--fail-on", "warning"]).0, 1);
     let (code, names, _) = with("list", &["--format", "names"]);
     assert_eq!((code, names.as_str()), (3, ""));
     let (code, names, error) = with("list", &["--format", "names", "--allow-unauthenticated"]);
     assert_eq!(code, 0, "{error}");
-    assert!(error.contains("content was read unauthenticated"), "{error}");
+    assert!(error.contains("openpgp/no-integrity"), "{error}");
     let member = names.lines().find(|name| !name.ends_with('/')).unwrap();
     let (code, content, error) = with("cat", &[member, "--allow-unauthenticated"]);
     assert_eq!(code, 0, "{error}");

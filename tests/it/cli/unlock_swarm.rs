@@ -13,6 +13,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 
 use crate::build::raft::{bytes, clear, number, sealed};
 use crate::probe::raft::{AUTOLOCK, UNLOCK_KEY, UNLOCKED, swarm_files};
+use crate::support::archives::tar_directory;
 use crate::support::launch::run;
 use crate::support::program;
 
@@ -104,9 +105,7 @@ fn directory_of_docker_is_unlocked() {
 
     // The log is decrypted without an unlock key now.
     let archive = restored.root.path().join("swarm.tar");
-    let mut tar = tar::Builder::new(std::fs::File::create(&archive).unwrap());
-    tar.append_dir_all("swarm", restored.directory()).unwrap();
-    tar.finish().unwrap();
+    tar_directory(&archive, "swarm", &restored.directory());
     let (code, out, _) = run(&["verify", archive.to_str().unwrap(), "--verbose"]);
     assert_eq!(code, 0, "{out}");
     assert!(out.contains("swarm/key-in-clear") && !out.contains("swarm/autolocked"), "{out}");

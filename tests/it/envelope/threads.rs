@@ -14,6 +14,7 @@ use veritar_io::{Chunk, MemorySource, Source};
 use veritar_verify::{ArchiveHasher, HashAlgorithms, hash_source};
 
 use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
+use crate::build::raft::varint;
 use crate::build::tarball::Tarball;
 use crate::support::{by_tier, corpora, corpus, is_nightly, pieces, program, secrets, whole};
 
@@ -42,16 +43,6 @@ fn compare_threads(case: &str, bytes: &[u8], limits: &Limits) -> (Vec<u8>, Vec<L
         assert!(again.0 == expected.0, "{case}: different content on {threads} threads");
     }
     expected
-}
-
-fn varint(mut value: u64) -> Vec<u8> {
-    let mut octets = Vec::new();
-    while value > 0x7F {
-        octets.push((value & 0x7F) as u8 | 0x80);
-        value >>= 7;
-    }
-    octets.push(value as u8);
-    octets
 }
 
 fn crc(bytes: &[u8]) -> [u8; 4] {

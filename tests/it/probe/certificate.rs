@@ -8,10 +8,10 @@ use veritar_probe::{
     ContentFault, PairCheck, ProbeInput, ProbeResult, ProbeSettings, check_issuer, check_key, find_probe,
 };
 
-use super::openssl::{
-    Openssl, bit_flips, certificate, chain, decode_pem, fact, facts, fixture, key, public_half, sha256,
-};
+use super::openssl::{Openssl, bit_flips, certificate, chain, decode_pem, fact, facts, fixture, key, public_half};
 use super::{codes, run_probe};
+use crate::support::digest::sha256;
+use crate::support::findings::has_warning;
 use crate::support::{by_tier, corpus};
 
 const P256: &str = "-algorithm EC -pkeyopt ec_paramgen_curve:P-256";
@@ -213,14 +213,14 @@ fn validity_agrees_with_openssl() {
     assert_eq!(codes(&at(&pem, until + 1, &[("min-days", "30")])), ["certificate/expired"]);
 
     // Of several CAs, one valid is enough to only warn. A server's own certificate, the first, must be valid.
-    std::thread::sleep(std::time::Duration::from_millis(1100));
-    openssl.certificate("b", P256, "/CN=b", CA, None);
+    // The second CA expires a day after the first.
+    openssl.certificate_signed("b", P256, "/CN=b", CA, None, "-sha256 -days 401");
     openssl.certificate("leaf", P256, "/CN=leaf", "", Some("b"));
     let bundle = [&pem[..], &openssl.read("b.crt")].concat();
     let result = at(&bundle, until + 1, &[]);
     assert_eq!(codes(&result), ["certificate/expired"]);
     assert_eq!(result.faults()[0].severity, Some(Severity::Warning));
-    let result = at(&bundle, until + 100, &[]);
+    let result = at(&bundle, until + 2 * day, &[]);
     assert!(result.faults().iter().all(|fault| fault.severity.is_none()) && codes(&result).len() == 2);
     let server = [&openssl.read("leaf.crt")[..], &pem].concat();
     let result = at(&server, until - 390 * day, &[]);
@@ -530,10 +530,6 @@ fn check_once(content: &[u8]) -> ProbeResult {
     let mut probe = (kind.start)(&input);
     probe.update(content);
     probe.finish()
-}
-
-fn has_warning(result: &ProbeResult) -> bool {
-    result.faults().iter().any(|fault| fault.severity.unwrap_or(fault.code.severity) >= Severity::Warning)
 }
 
 /// A flipped bit breaks the signature of a root, unless it changes the name of the issuer or subject. Those, and flips

@@ -13,6 +13,7 @@ use veritar_verify::{Archive, Outcome, verify};
 
 use super::{codes, fact, run_probe};
 use crate::build::tarball::{Header, Tarball};
+use crate::support::findings::warnings_and_errors;
 use crate::support::{by_tier, options, program, whole};
 
 const LIST: &str = "sub/LIST";
@@ -34,8 +35,7 @@ fn compare(path: &str, archive: &[u8]) -> Outcome {
 
 /// The codes of all errors and warnings about checksums. Some names are unusual, which is reported, too.
 fn problems(outcome: &Outcome) -> Vec<&'static str> {
-    let findings = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    findings.map(|finding| finding.code.id).filter(|code| !code.starts_with("entry/")).collect()
+    warnings_and_errors(outcome).map(|finding| finding.code.id).filter(|code| !code.starts_with("entry/")).collect()
 }
 
 /// Packs `names` of a folder in this order.

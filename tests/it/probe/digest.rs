@@ -6,6 +6,7 @@ use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::{Archive, Outcome, verify};
 
 use crate::build::products::images::hex;
+use crate::support::archives::tar_of;
 use crate::support::finding_codes;
 use crate::support::{options, secrets, whole};
 
@@ -37,23 +38,11 @@ why = "test"
 fn judge(files: &[&str], members: &[(&str, &[u8])], links: &[(&str, &str)]) -> Outcome {
     let files: Vec<_> = files.iter().map(|file| format!("\"{file}\"")).collect();
     let list = format!("{{\"files\":[{}]}}", files.join(","));
-    let mut tar = tar::Builder::new(Vec::new());
-    for (name, content) in [("list.json", list.as_bytes())].iter().chain(members) {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(content.len() as u64);
-        header.set_mode(0o600);
-        tar.append_data(&mut header, name, *content).unwrap();
-    }
-    for (name, target) in links {
-        let mut header = tar::Header::new_gnu();
-        header.set_entry_type(tar::EntryType::Symlink);
-        header.set_size(0);
-        tar.append_link(&mut header, name, target).unwrap();
-    }
+    let members = [&[("list.json", list.as_bytes())], members].concat();
     let mut options = options(1);
     options.rules = vec![parse_rules("test.toml", RULES, &Limits::default()).unwrap().into()];
     options.selection = RuleSelection::Named;
-    let archive = Archive::from_source("digest", whole(&tar.into_inner().unwrap()));
+    let archive = Archive::from_source("digest", whole(&tar_of(&members, links)));
     verify(archive, &options, &mut secrets()).unwrap()
 }
 

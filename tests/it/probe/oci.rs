@@ -1,9 +1,9 @@
 //! The probes `oci-blob` and `oci-index`, on layouts with several platforms. `saved_images` compares them with skopeo.
 
-use veritar_core::code::Severity;
 use veritar_verify::Outcome;
 
 use crate::build::products::{Member, containers, images};
+use crate::support::findings::warnings_and_errors;
 use crate::support::members::{add, put, verify, without};
 
 /// An image for two platforms, in a layout that may have only some of them.
@@ -33,8 +33,7 @@ fn platforms(saved: &[usize]) -> Vec<Member> {
 }
 
 fn problems(outcome: &Outcome) -> Vec<&str> {
-    let problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    problems.map(|finding| finding.code.id).collect()
+    warnings_and_errors(outcome).map(|finding| finding.code.id).collect()
 }
 
 #[test]

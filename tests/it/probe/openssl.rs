@@ -130,11 +130,6 @@ pub fn fact<'a>(result: &'a ProbeResult, name: &str) -> &'a str {
     }
 }
 
-pub fn sha256(bytes: &[u8]) -> String {
-    use sha2::Digest as _;
-    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Decodes the first PEM block with an independent base64 decoder.
 pub fn decode_pem(pem: &[u8]) -> Vec<u8> {
     use base64::Engine as _;

@@ -9,6 +9,8 @@ use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 use crate::build::gzip;
 use crate::build::products::{Member, databases, pack};
+use crate::support::archives::tar_of;
+use crate::support::findings::warnings_and_errors;
 use crate::support::launch::veritar;
 use crate::support::members::{add, put, rename, without};
 use crate::support::{by_tier, options, program, secrets, verify_source, whole};
@@ -100,8 +102,7 @@ fn versions(folder: &str) -> Vec<PathBuf> {
 
 /// The codes of all errors and warnings. The archives are not encrypted.
 fn problems(outcome: &Outcome) -> Vec<&'static str> {
-    let findings = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    findings.map(|finding| finding.code.id).filter(|code| *code != "rule/not-encrypted").collect()
+    warnings_and_errors(outcome).map(|finding| finding.code.id).filter(|code| *code != "rule/not-encrypted").collect()
 }
 
 /// Flips a bit in a file.
@@ -476,14 +477,7 @@ fn dumps_must_have_all_data_files() {
 
 /// The problems of an archive with these members, and a symbolic link.
 fn problems_with_link(members: &[Member], link: Option<(&str, &str)>) -> Vec<&'static str> {
-    let mut builder = tar::Builder::new(Vec::new());
-    if let Some((path, target)) = link {
-        let mut header = tar::Header::new_ustar();
-        header.set_entry_type(tar::EntryType::Symlink);
-        header.set_size(0);
-        builder.append_link(&mut header, path, target).unwrap();
-    }
-    let mut bytes = builder.into_inner().unwrap();
+    let mut bytes = tar_of(&[], link.as_slice());
     // Without the end marker.
     bytes.truncate(bytes.len() - 1_024);
     bytes.extend(pack(members));

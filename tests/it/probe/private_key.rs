@@ -1,15 +1,12 @@
 //! The probe `private-key`: formats, weak keys and damage, tested against openssl.
 
 use veritar_core::Limits;
-use veritar_core::code::Severity;
-use veritar_probe::{
-    ContentFault, PairCheck, ProbeInput, ProbeResult, ProbeSettings, PublicHalf, check_key, find_probe,
-};
+use veritar_probe::{PairCheck, ProbeInput, ProbeResult, ProbeSettings, PublicHalf, check_key, find_probe};
 
-use super::openssl::{
-    Openssl, bit_flips, certificate, chain, decode_pem, fact, facts, fixture, key, public_half, sha256,
-};
+use super::openssl::{Openssl, bit_flips, certificate, chain, decode_pem, fact, facts, fixture, key, public_half};
 use super::{codes, run_probe};
+use crate::support::digest::sha256;
+use crate::support::findings::has_warning;
 
 /// Name, options of `openssl genpkey`, expected algorithm, and whether it is supported.
 const ALGORITHMS: &[(&str, &str, &str, bool)] = &[
@@ -293,11 +290,6 @@ fn results_contain_no_private_key() {
             assert!(!debug.to_lowercase().contains(&secret[4..28]), "{name}: {debug}");
         }
     }
-}
-
-fn has_warning(result: &ProbeResult) -> bool {
-    let severity = |fault: &ContentFault| fault.severity.unwrap_or(fault.code.severity);
-    result.faults().iter().any(|fault| severity(fault) >= Severity::Warning)
 }
 
 pub fn check_once(content: &[u8]) -> ProbeResult {

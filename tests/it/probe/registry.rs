@@ -21,6 +21,8 @@ use veritar_verify::{Archive, HashAlgorithms, Outcome};
 use super::{codes, run_probe};
 use crate::build::gzip;
 use crate::build::products::{images, pack};
+use crate::support::digest::sha256;
+use crate::support::findings::warnings_and_errors;
 use crate::support::{corpus, options, program, secrets, whole};
 
 pub const RULES: &str = r#"
@@ -47,17 +49,13 @@ from = ["blobs", "links"]
 to = ["blobs", "links"]
 "#;
 
-fn hex(bytes: &[u8]) -> String {
-    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// An OCI image layout on disk.
 pub struct Layout(PathBuf);
 
 impl Layout {
     fn put(&self, bytes: &[u8], media_type: &str) -> Value {
-        fs::write(self.0.join("blobs/sha256").join(hex(bytes)), bytes).unwrap();
-        json!({"mediaType": media_type, "digest": format!("sha256:{}", hex(bytes)), "size": bytes.len()})
+        fs::write(self.0.join("blobs/sha256").join(sha256(bytes)), bytes).unwrap();
+        json!({"mediaType": media_type, "digest": format!("sha256:{}", sha256(bytes)), "size": bytes.len()})
     }
 
     /// Adds an image with a layer for each name, which holds a file of that name. `foreign` names a foreign layer.
@@ -70,7 +68,7 @@ impl Layout {
             header.set_size(5);
             tar.append_data(&mut header, name, &b"hello"[..]).unwrap();
             let bytes = tar.into_inner().unwrap();
-            diffs.push(format!("sha256:{}", hex(&bytes)));
+            diffs.push(format!("sha256:{}", sha256(&bytes)));
             let mut layer = self.put(&gzip(&bytes), "application/vnd.oci.image.layer.v1.tar+gzip");
             if foreign == Some(name) {
                 layer["mediaType"] = "application/vnd.oci.image.layer.nondistributable.v1.tar+gzip".into();
@@ -218,8 +216,7 @@ fn packed(storage: &Path) -> Vec<u8> {
 
 /// Errors and warnings, each code once.
 fn problems(outcome: &Outcome) -> BTreeSet<(Severity, &'static str)> {
-    let severe = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    severe.map(|finding| (finding.severity, finding.code.id)).collect()
+    warnings_and_errors(outcome).map(|finding| (finding.severity, finding.code.id)).collect()
 }
 
 /// A copy of the storage that a test may damage.
@@ -548,7 +545,7 @@ fn walk(folder: &Path) -> Vec<PathBuf> {
 const DIGEST: &str = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 fn blob_of(content: &[u8]) -> ProbeResult {
-    let hex = hex(content);
+    let hex = sha256(content);
     run_probe(
         "registry-blob",
         &format!("v2/blobs/sha256/{}/{hex}/data", &hex[..2]),
@@ -648,7 +645,7 @@ fn only_possible_manifests_are_buffered() {
     let mut limits = Limits::default();
     limits.set("probe-bytes", 20).unwrap();
     let of = |content: &[u8]| {
-        let (hex, settings) = (hex(content), ProbeSettings::new());
+        let (hex, settings) = (sha256(content), ProbeSettings::new());
         let path = format!("blobs/sha256/{}/{hex}/data", &hex[..2]);
         let (path, size) = (path.as_bytes(), content.len() as u64);
         let input = ProbeInput { path, size, settings: &settings, limits: &limits, restore_time: None };
@@ -672,9 +669,9 @@ fn expected_digest_is_that_in_the_path() {
     assert_eq!(expected.sha256[..], sha2::Sha256::digest(content)[..]);
     assert_eq!(expected.on_mismatch.code.id, "registry/blob-digest");
     assert!(
-        matches!(&result.evidence[..], [Evidence::Image(_), Evidence::Definition(one)] if one.size == Some(7) && one.name == format!("sha256:{}", hex(content)))
+        matches!(&result.evidence[..], [Evidence::Image(_), Evidence::Definition(one)] if one.size == Some(7) && one.name == format!("sha256:{}", sha256(content)))
     );
-    let hex = hex(content);
+    let hex = sha256(content);
     for path in [
         format!("blobs/sha256/zz/{hex}/data"),
         format!("blobs/sha256/{}/{}/data", &hex[..2].to_uppercase(), hex.to_uppercase()),

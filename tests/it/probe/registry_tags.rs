@@ -9,13 +9,13 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use sha2::Digest as _;
 use veritar_core::Finding;
 use veritar_core::code::Severity;
 use veritar_verify::{Outcome, Verdict};
 
 use super::registry::Registry;
 use crate::build::products::{Member, images, pack};
+use crate::support::digest::sha256;
 use crate::support::{program, verify_source, whole};
 
 const ROOT: &str = "docker/registry/v2";
@@ -26,10 +26,6 @@ const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 /// The storage of a registry, written by hand.
 #[derive(Clone, Default)]
 struct Storage(Vec<Member>);
-
-fn digest(content: &[u8]) -> String {
-    images::hex(&sha2::Sha256::digest(content))
-}
 
 fn blob_path(digest: &str) -> String {
     format!("{ROOT}/blobs/sha256/{}/{digest}/data", &digest[..2])
@@ -53,7 +49,7 @@ impl Storage {
 
     /// Adds a blob to a repository, and returns its descriptor.
     fn blob(&mut self, repository: &str, content: &[u8], media_type: &str) -> Value {
-        let digest = digest(content);
+        let digest = sha256(content);
         self.put(&blob_path(&digest), content);
         self.link(repository, &format!("_layers/sha256/{digest}"), &digest);
         json!({"mediaType": media_type, "digest": format!("sha256:{digest}"), "size": content.len()})
@@ -61,7 +57,7 @@ impl Storage {
 
     fn manifest(&mut self, repository: &str, manifest: &Value) -> Value {
         let content = manifest.to_string();
-        let digest = digest(content.as_bytes());
+        let digest = sha256(content.as_bytes());
         self.put(&blob_path(&digest), content.as_bytes());
         self.link(repository, &format!("_manifests/revisions/sha256/{digest}"), &digest);
         json!({"mediaType": manifest["mediaType"], "digest": format!("sha256:{digest}"), "size": content.len()})
@@ -162,7 +158,7 @@ fn healthy() -> Storage {
     let config = storage.blob("team/foreign", b"{\"os\":\"windows\"}", "application/vnd.oci.image.config.v1+json");
     let foreign = json!({
         "mediaType": "application/vnd.oci.image.layer.nondistributable.v1.tar+gzip", "size": 7,
-        "digest": format!("sha256:{}", digest(b"foreign")), "urls": ["https://elsewhere.example/layer"]
+        "digest": format!("sha256:{}", sha256(b"foreign")), "urls": ["https://elsewhere.example/layer"]
     });
     let manifest = json!({"schemaVersion": 2, "mediaType": IMAGE, "config": config, "layers": [foreign]});
     let manifest = storage.manifest("team/foreign", &manifest);
@@ -198,7 +194,7 @@ impl Registry {
     fn has(&self, repository: &str, kind: &str, descriptor: &Value) -> Option<Vec<u8>> {
         let expected = descriptor["digest"].as_str().unwrap();
         let content = self.get(&format!("{repository}/{kind}/{expected}"))?;
-        (format!("sha256:{}", digest(&content)) == expected).then_some(content)
+        (format!("sha256:{}", sha256(&content)) == expected).then_some(content)
     }
 
     fn pull_manifest(&self, repository: &str, manifest: &[u8]) -> Pull {
@@ -294,27 +290,27 @@ const CHANGES: &[(&str, Change)] = &[
         storage.link("team/app", &format!("_layers/sha256/{digest}"), &digest);
     }),
     ("blob linked in another repository only", |storage| {
-        storage.remove(&path_in("team/app", &format!("_layers/sha256/{}", digest(b"shared layer"))));
+        storage.remove(&path_in("team/app", &format!("_layers/sha256/{}", sha256(b"shared layer"))));
     }),
     ("no config", |storage| {
         let config = current(storage, "team/app").1["config"]["digest"].as_str().unwrap()[7..].to_owned();
         storage.remove(blob_path(&config).trim_end_matches("/data"));
     }),
-    ("empty layer", |storage| storage.put(&blob_path(&digest(b"single")), b"")),
+    ("empty layer", |storage| storage.put(&blob_path(&sha256(b"single")), b"")),
     ("one platform", |storage| remove_platform(storage, 0)),
     ("one attestation", |storage| remove_platform(storage, 2)),
     ("all but the attestation", |storage| [0, 1].into_iter().for_each(|number| remove_platform(storage, number))),
     ("all platforms", |storage| [0, 1, 2].into_iter().for_each(|number| remove_platform(storage, number))),
     ("a layer of one platform", |storage| {
-        storage.remove(blob_path(&digest(b"amd64")).trim_end_matches("/data"));
+        storage.remove(blob_path(&sha256(b"amd64")).trim_end_matches("/data"));
     }),
     ("a layer of each platform", |storage| {
         for layer in ["amd64", "arm64"] {
-            storage.remove(blob_path(&digest(layer.as_bytes())).trim_end_matches("/data"));
+            storage.remove(blob_path(&sha256(layer.as_bytes())).trim_end_matches("/data"));
         }
     }),
     ("the only image of a nested index", |storage| {
-        storage.remove(blob_path(&digest(b"nested")).trim_end_matches("/data"));
+        storage.remove(blob_path(&sha256(b"nested")).trim_end_matches("/data"));
     }),
     ("a foreign layer without an address", |storage| {
         let mut manifest = current(storage, "team/foreign").1;

@@ -8,6 +8,7 @@ use veritar_verify::{Outcome, Verdict, VerifyOptions};
 
 use super::sqlite::{CONTENT_ONLY, sqlite3};
 use crate::build::mangled::random;
+use crate::support::archives::tar_of;
 use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{by_tier, program};
 
@@ -16,15 +17,8 @@ const MOMENTS: usize = 7;
 
 /// Verifies a tar with these members by their content alone, or by `options`.
 fn verify(members: &[(&str, &[u8])], options: &VerifyOptions) -> Outcome {
-    let mut builder = tar::Builder::new(Vec::new());
-    for (name, content) in members {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(content.len() as u64);
-        header.set_mode(0o600);
-        builder.append_data(&mut header, name, *content).unwrap();
-    }
     let file = tempfile::NamedTempFile::with_suffix(".tar").unwrap();
-    std::fs::write(&file, builder.into_inner().unwrap()).unwrap();
+    std::fs::write(&file, tar_of(members, &[])).unwrap();
     veritar_verify::verify(Archive::at(file.path()), options, &mut KnownSecrets::default()).unwrap()
 }
 

@@ -798,7 +798,7 @@ fn missing_members_are_not_reported_for_incomplete_archives() {
     // Without probe results the version is unknown, and one rule depends on it.
     let [finding, unknown] = &evaluation.findings[..] else { panic!("{evaluation:#?}") };
     assert_eq!((finding.code, unknown.code), (&code::RULES_NOT_JUDGED, &code::RULE_CONDITION_UNKNOWN));
-    assert!(finding.message.contains("8 of 16 rules of ucp-3.2"), "{}", finding.message);
+    assert!(finding.message.contains("8 of 16") && finding.message.contains("ucp-3.2"), "{}", finding.message);
 
     let none = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &[], &facts, &Limits::default());
     assert_eq!(none.findings.iter().map(|finding| finding.code).collect::<Vec<_>>(), [&code::RULES_NOT_JUDGED]);

@@ -1,6 +1,11 @@
 //! Helpers that the tests share: paths, options, sources with any chunk sizes, and checks for installed programs.
 
+pub mod archives;
+pub mod digest;
 pub mod engine;
+pub mod findings;
+pub mod http;
+pub mod wait;
 pub mod launch;
 pub mod members;
 pub mod openpgp;
@@ -67,6 +72,10 @@ pub fn report_missing_program(test: &str, name: &str) {
     let is_required = std::env::var_os("VERITAR_REQUIRE_PROGRAMS").is_some() && !OPTIONAL_PROGRAMS.contains(&name);
     assert!(!is_required, "{test} needs {name}; install it in .ci/run, or add it to OPTIONAL_PROGRAMS");
     println!("skipped {test}: {name} is not installed");
+}
+
+pub fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
 }
 
 /// The codes of all findings, in their order.

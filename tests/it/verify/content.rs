@@ -5,6 +5,7 @@ use veritar::{Archive, KnownSecrets, Outcome, Secret, Severity, Verdict, verify}
 use super::same_verdict::{allowing_unknown, site};
 use crate::build::products::{Member, containers, databases, pack, swarm};
 use crate::build::{encrypt, gzip};
+use crate::support::findings::warnings_and_errors;
 use crate::support::members::add;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
@@ -15,8 +16,7 @@ fn verified(tar: &[u8], secrets: &mut KnownSecrets) -> Outcome {
 }
 
 fn problems(outcome: &Outcome) -> Vec<(&'static str, Severity)> {
-    let problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    problems.map(|finding| (finding.code.id, finding.severity)).collect()
+    warnings_and_errors(outcome).map(|finding| (finding.code.id, finding.severity)).collect()
 }
 
 fn counts(outcome: &Outcome) -> (u64, u64) {

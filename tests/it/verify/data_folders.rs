@@ -10,15 +10,12 @@ use veritar_verify::{Outcome, Verdict};
 use crate::build::gzip;
 use crate::build::products::{self, containers, images, swarm};
 use crate::support::engine::{self, Engine};
+use crate::support::launch::text;
 use crate::support::ports::port;
 use crate::support::{is_nightly, launch, pieces, program, verify_source, whole};
 
 fn veritar(arguments: &[&str]) -> Output {
     launch::veritar().arg("verify").args(arguments).output().unwrap()
-}
-
-fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// Extracts members into `folder`.

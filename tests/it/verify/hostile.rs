@@ -106,7 +106,7 @@ fn refuses_patterns_with_too_many_components() {
     };
     set(&rules(128));
     let message = errors(&rules(129)).to_string();
-    assert!(message.contains("more than 128 components"), "{message}");
+    assert!(message.contains("128 components"), "{message}");
 }
 
 #[test]

@@ -11,8 +11,8 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-use crate::backup::swarm_live::text;
 use crate::support::engine::Engine;
+use crate::support::launch::text;
 use crate::support::launch::veritar;
 use crate::support::program;
 

@@ -8,11 +8,11 @@ use veritar_core::code;
 use veritar_verify::document::Restored;
 
 use super::{Rehearsals, accept_all, are_static, is_possible, restored};
-use crate::backup::swarm_live::text;
 use crate::build::products::{self, images, ucp};
 use crate::build::tarball::Tarball;
 use crate::probe::etcd_snapshot::Server;
 use crate::support::engine::Engine;
+use crate::support::launch::text;
 use crate::support::{at, executable};
 
 #[test]

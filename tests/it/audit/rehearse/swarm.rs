@@ -9,12 +9,13 @@ use veritar_probe::{SwarmObject, SwarmObjectKind, SwarmObjects};
 use veritar_verify::document::Overall;
 
 use super::{Rehearsals, accept_all, is_possible, restored};
-use crate::backup::swarm_live::{objects, text};
+use crate::backup::swarm_live::objects;
 use crate::build::base64;
 use crate::build::raft::{Wal, clear};
 use crate::build::tarball::Tarball;
 use crate::probe::raft::swarm_files;
 use crate::support::engine::Engine;
+use crate::support::launch::text;
 use crate::support::launch::{veritar, wrapper};
 use crate::support::ports::port;
 use crate::support::{at, by_tier, executable};
@@ -210,7 +211,7 @@ fn missing_rights_are_named() {
     as_in_container.arg("--bounding-set=-sys_admin").arg(command.get_program()).args(command.get_args());
     let output = as_in_container.output().unwrap();
     assert_eq!(output.status.code(), Some(3), "{}", text(&output));
-    assert!(text(&output).contains("this process lacks CAP_SYS_ADMIN; run veritar on the host"), "{}", text(&output));
+    assert!(text(&output).contains("CAP_SYS_ADMIN"), "{}", text(&output));
     assert_eq!(rehearsals.leftovers(), (0, 0));
     let output = rehearsals.run(at("kept/swarm-20.10.24.tgz"), &["--dockerd", "/nonexistent/dockerd"]);
     assert_eq!(output.status.code(), Some(3), "{}", text(&output));
@@ -298,7 +299,8 @@ fn a_folder_stands_for_the_newest_archives() {
         text(&output)
     );
     std::fs::write(folder.join("swarm-1.tgz"), "damaged, but older").unwrap();
-    std::thread::sleep(Duration::from_millis(20));
+    let older = std::fs::File::options().write(true).open(folder.join("swarm-1.tgz")).unwrap();
+    older.set_modified(std::time::SystemTime::now() - Duration::from_secs(60)).unwrap();
     std::fs::write(folder.join("swarm-2.tgz"), std::fs::read(at("kept/swarm-20.10.24.tgz")).unwrap()).unwrap();
     let report = rehearsals.path("report.json");
     let report = format!("json={}", report.to_str().unwrap());

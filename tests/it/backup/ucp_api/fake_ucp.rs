@@ -11,6 +11,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use veritar_io::tls_provider;
 
+use crate::support::http::{self, RawRequest};
+
 pub const TOKEN: &str = "8c28a72d-6f42-4953-9b36-658ad26ebb25";
 pub const NODE: &str = "ucp-node-ubuntu-0";
 pub const ID: &str = "0d0525dd-948a-41b4-9f25-c6b4cd6d9fe4";
@@ -232,28 +234,12 @@ fn serve(socket: TcpStream, config: Arc<ServerConfig>, ucp: &Mutex<Ucp>, hook: &
 }
 
 fn read_request(stream: &mut impl Read) -> Option<Request> {
-    let mut bytes = Vec::new();
-    let mut buffer = [0; 4096];
-    let head = loop {
-        if let Some(at) = bytes.windows(4).position(|four| four == b"\r\n\r\n") {
-            break at + 4;
-        }
-        match stream.read(&mut buffer) {
-            Ok(count) if count > 0 => bytes.extend_from_slice(&buffer[..count]),
-            _ => return None,
-        }
-    };
-    let text = String::from_utf8(bytes[..head].to_vec()).unwrap();
-    let length = text.lines().find_map(|line| line.strip_prefix("Content-Length: ")).map_or(0, |n| n.parse().unwrap());
-    while bytes.len() < head + length {
-        let count = stream.read(&mut buffer).unwrap();
-        bytes.extend_from_slice(&buffer[..count]);
-    }
+    let RawRequest { head: text, body } = http::read_request(stream)?;
     let mut words = text.split_ascii_whitespace();
     let (method, path) = (words.next().unwrap().to_owned(), words.next().unwrap().to_owned());
     assert!(text.contains("\r\nHost: 127.0.0.1:") && text.contains("\r\nConnection: close\r\n"), "{text}");
-    assert_eq!(length > 0, text.contains("\r\nContent-Type: application/json\r\n"), "{text}");
-    Some(Request { method, path, head: text, body: bytes[head..].to_vec() })
+    assert_eq!(!body.is_empty(), text.contains("\r\nContent-Type: application/json\r\n"), "{text}");
+    Some(Request { method, path, head: text, body })
 }
 
 fn write_reply(stream: &mut StreamOwned<ServerConnection, TcpStream>, reply: Reply) -> std::io::Result<()> {

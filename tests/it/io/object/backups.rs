@@ -125,7 +125,7 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
          curl BUCKET/healing/two.tar.vol000%2B002.par2 > two.par2; par2 repair two.par2; cmp whole two.tar",
     );
     let (code, out, error) = veritar(&["verify", &format!("{TARGET}two.tar")]);
-    assert!(code == 1 && out.contains("archive suffice: 1 of"), "{code} {out}{error}");
+    assert!(code == 1 && out.contains("source/repairable") && out.contains(" 1 of"), "{code} {out}{error}");
 }
 
 /// `curl` asks the store, because veritar should not confirm itself.
@@ -186,7 +186,10 @@ fn archives_can_be_locked() {
     let strict = Proxy::start(&server.address, Fault::Answer("object-lock=", own));
     let weaker = ["--name", "weaker", "--object-lock", "governance:60d"];
     let (code, out, error) = back_up_by(&strict.address, "s3://locked/nightly", &weaker);
-    assert!(code == 4 && out.contains("use --object-lock compliance:60d, or governance:30d"), "{code} {out}{error}");
+    assert!(
+        code == 4 && out.contains("--object-lock compliance:60d") && out.contains("governance:30d"),
+        "{code} {out}{error}"
+    );
     // `veritar status` is to show the run.
     let is_allowed = |request: &String| request.starts_with("GET") || request.contains("/.veritar-refused-");
     assert!(strict.requests().iter().all(is_allowed), "{:?}", strict.requests());

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::servers::SECRET;
-use super::stand_in::StandIn;
+use crate::support::http::StandIn;
 use crate::support::launch::veritar;
 use crate::support::scratch;
 

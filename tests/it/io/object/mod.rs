@@ -4,7 +4,6 @@ mod backups;
 mod credentials;
 mod proxy;
 mod servers;
-mod stand_in;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};

@@ -54,8 +54,14 @@ fn par2_repairs_with_the_files_of_a_backup_and_verify_says_so_before() {
     // With the session key, which alone would look like a wrong passphrase.
     folder.damage(&archive, [5, 9 * BLOCK, 10 * BLOCK, 30 * BLOCK, original.len() - 1]);
     let (code, text) = verify(&archive);
-    assert!(code == 1 && text.contains("suffice: 5 of 48 blocks damaged, 5 recovery blocks"), "{text}");
-    assert!(text.contains(&format!("veritar repair {archive} --to FILE")) && !text.contains("not suffice"), "{text}");
+    assert!(
+        code == 1 && text.contains("source/repairable") && text.contains("5 of 48") && text.contains("5 recovery"),
+        "{text}"
+    );
+    assert!(
+        text.contains(&format!("veritar repair {archive} --to FILE")) && !text.contains("source/not-repairable"),
+        "{text}"
+    );
     let (code, text) = verify("backups");
     assert!(code == 1 && text.contains("source/repairable") && text.contains(&format!("repair {archive} ")), "{text}");
     assert!(folder.mend(&archive, &folder.read(&archive)).unwrap().1 == original);
@@ -65,7 +71,7 @@ fn par2_repairs_with_the_files_of_a_backup_and_verify_says_so_before() {
 
     folder.damage(&archive, (1..7).map(|block| block * BLOCK));
     let (code, text) = verify(&archive);
-    assert!(code == 1 && text.contains("do not suffice: 6 of 48 blocks damaged"), "{text}");
+    assert!(code == 1 && text.contains("source/not-repairable") && text.contains("6 of 48"), "{text}");
     // They were written after the damage.
     folder.shell(&format!("rm backups/*.par2; par2 create -s4096 -c1 {archive}"));
     let (code, text) = verify(&archive);

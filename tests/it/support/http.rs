@@ -1,9 +1,10 @@
-//! Stands in for services of clouds on this machine: records each request, and answers like their documentation says.
+//! HTTP for tests: a local server that stands in for a cloud service, and the request reader of other fake servers.
 
-use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::io::{Read, Write as _};
+use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
+/// A server that records each request, and answers it with a function of the test.
 pub struct StandIn {
     /// With `http://`.
     pub url: String,
@@ -22,7 +23,8 @@ impl StandIn {
             for client in listener.incoming().flatten() {
                 let (recorded, answer) = (Arc::clone(&recorded), Arc::clone(&answer));
                 std::thread::spawn(move || {
-                    let Some(request) = read_request(&client) else { return };
+                    let Some(request) = read_request(&mut &client) else { return };
+                    let request = request.head + &String::from_utf8_lossy(&request.body);
                     let (status, body) = answer(&request);
                     let head = request.starts_with("HEAD");
                     recorded.lock().unwrap().push(request);
@@ -44,18 +46,26 @@ impl StandIn {
     }
 }
 
-fn read_request(mut client: &TcpStream) -> Option<String> {
-    let (mut bytes, mut buffer) = (Vec::new(), [0; 4096]);
-    loop {
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        if let Some((head, body)) = text.split_once("\r\n\r\n") {
-            let length =
-                head.lines().find_map(|line| line.to_ascii_lowercase().strip_prefix("content-length: ")?.parse().ok());
-            if body.len() >= length.unwrap_or(0) {
-                return Some(text);
-            }
-        }
-        let count = client.read(&mut buffer).ok().filter(|count| *count > 0)?;
-        bytes.extend_from_slice(&buffer[..count]);
+pub struct RawRequest {
+    /// The request line and the headers, including the empty line after them.
+    pub head: String,
+    pub body: Vec<u8>,
+}
+
+/// Reads one request. Returns `None` if the connection ends before the request is complete.
+pub fn read_request(stream: &mut impl Read) -> Option<RawRequest> {
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        let mut byte = [0];
+        stream.read_exact(&mut byte).ok()?;
+        head.extend(byte);
     }
+    let head = String::from_utf8(head).unwrap();
+
+    let lower_case = head.to_ascii_lowercase();
+    let length = lower_case.lines().find_map(|line| line.strip_prefix("content-length: "));
+    let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
+    stream.read_exact(&mut body).ok()?;
+
+    Some(RawRequest { head, body })
 }
