@@ -224,6 +224,11 @@ impl Archive {
         Self { is_encrypted_later: true, ..Self::from_source("", source) }
     }
 
+    /// Sets the file name, for bytes that were read from a file. The name helps to recognise their content.
+    pub(crate) fn with_file_name(self, file_name: Option<&str>) -> Self {
+        Self { path: file_name.map(PathBuf::from), ..self }
+    }
+
     /// States that these bytes will be encrypted after they have been verified, so that missing encryption is no fault.
     #[must_use]
     pub fn encrypted_later(mut self, is_encrypted_later: bool) -> Self {

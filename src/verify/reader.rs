@@ -18,14 +18,14 @@ use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
     open_salvaged,
 };
-use veritar_io::Chunk;
+use veritar_io::{Chunk, MemorySource};
 
 use crate::archive::Archive;
 use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
-use crate::salvaging::{read_to_salvage, salvage_context};
+use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 
 /// Reads `archive` and passes its members to `sink`.
@@ -126,6 +126,7 @@ impl ArchiveReader {
         gzip: GzipDecoding,
     ) -> Result<Self, Error> {
         let name = archive.name().to_owned();
+        let file_name = archive.file_name().map(str::to_owned);
         let is_directory = archive.is_directory();
         let mut outcome = ReadOutcome {
             archive: name.clone(),
@@ -148,23 +149,25 @@ impl ArchiveReader {
         let (source, digests) = hash_source(source, ArchiveHasher::new(hashes, signatures), options.threads);
         options.progress.open(&digests, total_bytes);
 
-        let mut secrets = CheckedSecrets { secrets, archive: &name, error: None };
+        let mut checked_secrets = CheckedSecrets { secrets, archive: &name, error: None };
         // An inner archive already has a budget, which is its share of the budget of the outer archive.
         let limits = match options.limits.budget().is_set() {
             true => options.limits.clone(),
             false => options.limits.with_budget(Budget::new(&options.limits)),
         };
+        let mut file_to_salvage = None;
         let unwrapped = if options.salvage {
             read_to_salvage(source, volumes.as_ref(), &limits).and_then(|file| {
-                let mut context = salvage_context(&file.bytes, options, &mut secrets);
+                file_to_salvage = Some(file.bytes.clone());
+                let mut context = salvage_context(&file.bytes, options, &mut checked_secrets);
                 open_salvaged(file, &mut context)
             })
         } else if gzip == GzipDecoding::Parallel && source.is_in_memory() {
-            open_in_parallel(source, &limits, &options.trust, &mut secrets, options.threads)
+            open_in_parallel(source, &limits, &options.trust, &mut checked_secrets, options.threads)
         } else {
-            open_layers(source, &limits, &options.trust, &mut secrets, options.threads)
+            open_layers(source, &limits, &options.trust, &mut checked_secrets, options.threads)
         };
-        if let Some(error) = secrets.error {
+        if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
 
@@ -182,6 +185,16 @@ impl ArchiveReader {
                 Some(stack)
             }
         };
+
+        // If salvaging gave up at a limit, it has not seen the rest of the file, which may well be damaged.
+        let is_stopped_by_limit =
+            stack.is_none() && outcome.all_findings().any(|finding| finding.code == &code::LIMIT_REACHED);
+        if is_stopped_by_limit && let Some(file) = file_to_salvage {
+            let file = Archive::from_source(&name, Box::new(MemorySource::new(file)));
+            let file = file.with_file_name(file_name.as_deref());
+            outcome.damage_without_salvaging = damage_without_salvaging(file, options, secrets)?;
+        }
+
         let progress = Arc::clone(&options.progress);
         Ok(Self {
             stack,

@@ -4,18 +4,24 @@
 //! recognise headers and check whether recovered bytes form a valid archive.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use veritar_archive::tar::{BLOCK_BYTES, EndMarker, RawHeader};
 use veritar_archive::{
-    CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, VolumeLog, WalkOptions, walk_cpio, walk_tar,
+    CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, SkipAllSink, VolumeLog, WalkOptions, walk_cpio,
+    walk_tar,
 };
-use veritar_core::code::{self, Code};
+use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Budget, Depth, Entry, Finding, Limits, SecretProvider};
 use veritar_envelope::{ArchiveFit, Effort, Layer, SalvageContext, Salvaged};
 use veritar_io::{MemorySource, Source, whole_content};
 
+use crate::archive::Archive;
+use crate::digest::HashAlgorithms;
+use crate::error::Error;
 use crate::options::ReadOptions;
+use crate::reader::walk;
 
 /// These findings show that an archive does not end where the size of its last member says it should.
 const MISPLACED_END: [&Code; 3] = [&code::TAR_PARTIAL_BLOCK, &code::TAR_END_SHORT, &code::CPIO_TRAILING];
@@ -46,6 +52,35 @@ pub(crate) fn salvage_context<'a>(
         is_content: &is_content,
         read_archive: &read_archive,
     }
+}
+
+/// Reads `file` in the ordinary way, and returns the findings that show damage.
+///
+/// Salvaging stores the entire content of each layer, so it can run out of temporary space before it reaches the
+/// damage. An ordinary read stores nothing, and can therefore still tell that the file is truncated, for example.
+pub(crate) fn damage_without_salvaging(
+    file: Archive,
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Vec<Finding>, Error> {
+    // The caller compares the digests, and checks that the archive is signed and encrypted where that is required.
+    let file = file.encrypted_later(true);
+    let mut options = ReadOptions {
+        salvage: false,
+        archive_hashes: HashAlgorithms::NONE,
+        progress: Arc::default(),
+        ..options.clone()
+    };
+    options.trust.certificates = Arc::default();
+
+    let outcome = walk(file, SkipAllSink, &options, secrets)?.settle().outcome;
+    Ok(outcome.all_findings().filter(|finding| shows_damage(finding)).cloned().collect())
+}
+
+fn shows_damage(finding: &Finding) -> bool {
+    let fails_archive = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+    // A missing end marker is the only sign that a tar was truncated between two members.
+    fails_archive || finding.code == &code::TAR_END_MISSING
 }
 
 fn is_header(bytes: &[u8]) -> bool {
@@ -88,5 +123,64 @@ impl Sink for EndCheck {
         let is_off_block = finding.code == &code::TAR_TRAILING
             && finding.location.offset.is_some_and(|at| at % BLOCK_BYTES as u64 != 0);
         self.is_misplaced |= is_off_block || MISPLACED_END.contains(&finding.code);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use veritar_archive::tar::write::write_header;
+    use veritar_core::{EntryKind, KnownSecrets};
+
+    use super::*;
+
+    const CONTENT_BYTES: usize = 1 << 20;
+
+    /// Returns a tar with one file, which compresses to a small fraction of its size.
+    fn tar() -> Vec<u8> {
+        let size = CONTENT_BYTES as u64;
+        let mut tar = Vec::new();
+        write_header(&Entry { size, stored_size: size, ..Entry::new(b"file", EntryKind::File) }, &mut tar).unwrap();
+        tar.extend(b"ab".repeat(CONTENT_BYTES / 2));
+        tar.extend([0; 2 * BLOCK_BYTES]);
+        tar
+    }
+
+    fn gzip(content: &[u8]) -> Vec<u8> {
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+        encoder.write_all(content).unwrap();
+        encoder.finish().unwrap()
+    }
+
+    /// Salvages `file` with far less temporary space than its content needs, and returns the codes of the errors.
+    fn errors_without_space(file: Vec<u8>) -> Vec<&'static str> {
+        let limits = Limits::default().adjusted(|limits| {
+            limits.temporary_bytes = 1000;
+            limits.ratio = 1;
+        });
+        let options = ReadOptions { salvage: true, limits, ..ReadOptions::default() };
+        let file = Archive::from_source("a.tar.gz", Box::new(MemorySource::new(file)));
+        let outcome = walk(file, SkipAllSink, &options, &mut KnownSecrets::default()).unwrap().settle().outcome;
+        let errors = outcome.all_findings().filter(|finding| finding.severity == Severity::Error);
+        errors.map(|finding| finding.code.id).collect()
+    }
+
+    #[test]
+    fn lack_of_space_does_not_hide_a_truncated_layer() {
+        let mut file = gzip(&tar());
+        file.truncate(file.len() * 3 / 4);
+        assert_eq!(errors_without_space(file), ["limit/reached", "gzip/truncated", "tar/truncated"]);
+    }
+
+    #[test]
+    fn lack_of_space_does_not_hide_a_truncated_tar_in_an_intact_layer() {
+        let file = gzip(&tar()[..CONTENT_BYTES / 2]);
+        assert_eq!(errors_without_space(file), ["limit/reached", "tar/truncated"]);
+    }
+
+    #[test]
+    fn lack_of_space_does_not_make_an_intact_archive_look_damaged() {
+        assert_eq!(errors_without_space(gzip(&tar())), ["limit/reached"]);
     }
 }

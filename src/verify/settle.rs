@@ -41,6 +41,8 @@ impl<T> Unsettled<T> {
         if outcome.is_forged {
             outcome.summary = None;
         }
+        // This comes after `discard_untrusted`, which would take a truncation for a mere consequence of the limit.
+        outcome.add_damage_without_salvaging();
         // The comparisons with records are about the archive file itself, so they remain valid if a layer fails.
         outcome.findings.append(&mut outcome.records.findings);
         outcome.require_signature();
@@ -135,6 +137,9 @@ pub struct ReadOutcome {
     pub(crate) needs_signature: bool,
     pub(crate) encryption: RequiredEncryption,
     pub(crate) records: ComparedRecords,
+    /// The damage that an ordinary read found after salvaging had given up at a limit. [`Unsettled::settle`] moves it
+    /// to `findings`.
+    pub(crate) damage_without_salvaging: Vec<Finding>,
 }
 
 /// Says whether an archive is expected to be encrypted, and how serious it is if it is not.
@@ -240,6 +245,13 @@ impl ReadOutcome {
     #[must_use]
     pub fn is_signed(&self) -> bool {
         self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_GOOD)
+    }
+
+    /// Moves `damage_without_salvaging` to `findings`, except the damage that salvaging has also reported.
+    fn add_damage_without_salvaging(&mut self) {
+        let mut damage = std::mem::take(&mut self.damage_without_salvaging);
+        damage.retain(|new| self.all_findings().all(|known| known != new));
+        self.findings.append(&mut damage);
     }
 
     /// Adds an error if a required signature is missing.
