@@ -1,4 +1,7 @@
 //! Defines [`Archive`], the input of every read: a file, an object in a store, a reader or any other source.
+//!
+//! A *sidecar file* is a separate file that belongs to an archive, such as its checksum file. A [`Record`] is the
+//! digest or signature that such a file holds. A *receipt* is the sidecar file that `veritar backup` writes.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -30,6 +33,7 @@ pub struct Archive {
     pub(crate) records: Vec<Record>,
     is_directory: bool,
     is_encrypted_later: bool,
+    /// The files to leave out, if the archive is a directory.
     pub(crate) exclusions: Arc<Exclusions>,
     pub(crate) manifest: Option<BackupManifest>,
     pub(crate) has_write_ahead_log: bool,
@@ -203,7 +207,7 @@ impl Archive {
     }
 
     /// States whether there is an SQLite write-ahead log, `DATABASE-wal`, next to the file. If the file turns out to be
-    /// a database, the log is reported.
+    /// a database, a finding warns that the changes in the log were not checked.
     #[must_use]
     pub fn with_write_ahead_log(mut self, exists: bool) -> Self {
         self.has_write_ahead_log = exists;
@@ -243,8 +247,8 @@ impl Archive {
         Self { backup_time: Some(time), ..self }
     }
 
-    /// Whether encryption must not be required of this archive, because it is a directory or is encrypted later.
-    pub(crate) fn is_protected_elsewhere(&self) -> bool {
+    /// Whether the archive may be unencrypted in any case, because it is a directory or is encrypted later.
+    pub(crate) fn is_exempt_from_encryption(&self) -> bool {
         self.is_directory || self.is_encrypted_later
     }
 
@@ -311,7 +315,9 @@ pub(crate) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Fi
         "lz" | "tlz" => Some(Format::Lzip),
         "lz4" => Some(Format::Lz4),
         "z" | "taz" => Some(Format::Compress),
+        // A plain tar has no layer.
         "tar" => None,
+        // Other suffixes promise no particular format.
         _ => return None,
     };
     let actual = layers.first().map(|layer| layer.format);

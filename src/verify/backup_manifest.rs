@@ -2,6 +2,8 @@
 //!
 //! Such a backup has several *parts*, each in its own archive: `base.tar`, `pg_wal.tar`, and one for each tablespace.
 //! The manifest lists the files of all parts with their checksums.
+//!
+//! A *probe* is a parser that checks one kind of member. It reports problems as *faults*, which become findings.
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Limits, to_u64};
@@ -55,8 +57,8 @@ impl BackupManifest {
         &self.present_parts
     }
 
-    /// Whether a part of the backup exists.
-    fn has(&self, part: &BackupPart) -> bool {
+    /// Whether `part` is this archive, or another archive in its directory.
+    fn is_present(&self, part: &BackupPart) -> bool {
         self.present_parts.iter().chain([&self.part]).any(|known| known.stem() == part.stem())
     }
 
@@ -64,7 +66,7 @@ impl BackupManifest {
         self.file.map(|(name, _)| name)
     }
 
-    /// Parses the manifest with the probe `checksums`, as if it were a member of the archive.
+    /// Parses the manifest as if it were a member of the archive. The parser is the probe `checksums`.
     ///
     /// Returns the path for that member and the result of the probe. The result lists only the files of this part, and
     /// has a fault for each part that is missing.
@@ -84,7 +86,7 @@ impl BackupManifest {
         let mut missing = Vec::new();
         for evidence in &mut result.evidence {
             if let Evidence::Checksums(list) = evidence {
-                missing.extend(list.parts().into_iter().filter(|part| !self.has(part)));
+                missing.extend(list.parts().into_iter().filter(|part| !self.is_present(part)));
                 list.reduce_to(&self.part);
             }
         }

@@ -2,6 +2,9 @@
 //!
 //! This is the last step of a verification. It finishes the rules, collects and grades the findings of all stages, and
 //! decides the verdict.
+//!
+//! A *rule set* describes the backups of one *product*, such as PostgreSQL. To *grade* a finding is to give it its
+//! final severity. A *record* is a stored digest or signature of the archive file.
 
 use std::sync::Arc;
 
@@ -31,13 +34,13 @@ pub(crate) struct ReadArchive {
     pub(crate) file_name: Option<String>,
     /// When the archive file was last modified, in seconds since 1970.
     pub(crate) modified: Option<i64>,
-    /// The sidecar file that lists the members of the archive.
+    /// The name of the sidecar file that lists the members of the archive.
     pub(crate) manifest: Option<String>,
-    /// Whether there is a write-ahead log of SQLite next to the file that could not be applied.
+    /// Whether the file has an SQLite write-ahead log next to it, and the changes in that log could not be applied.
     pub(crate) has_write_ahead_log: bool,
     /// The findings about sidecar files.
     pub(crate) sidecar_findings: Vec<Finding>,
-    /// The reason why the directory that was read may be inconsistent.
+    /// The message to report if the input is a directory and a program was writing to it.
     pub(crate) in_use: Option<String>,
     /// The patterns that excluded files from the directory that was read.
     pub(crate) excluded: Vec<String>,
@@ -139,8 +142,9 @@ impl ReadArchive {
         }
     }
 
-    /// Gathers the findings of all stages.
+    /// Moves the findings of all stages into one list.
     fn take_findings(&mut self, verified: &Verified, rules: &mut Evaluation, options: &VerifyOptions) -> Vec<Finding> {
+        // These two values depend on the findings of the stages, so they are computed before those are moved.
         let is_intact = self.read_outcome.is_complete()
             && self.read_outcome.all_findings().all(|finding| finding.severity < Severity::Error);
         let about_archive = [
@@ -180,7 +184,9 @@ impl ReadArchive {
     fn nothing_to_restore(&self, verified: &Verified, rules: &Evaluation, options: &VerifyOptions) -> Option<Finding> {
         let MemberCounts { entries, directories, links, others, .. } = verified.inventory;
         let is_incremental = self.read_outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
-        if entries == 0 || is_incremental || verified.has_data || others > 0 {
+        let has_something_to_restore = verified.has_data || others > 0;
+        // An archive without members has a finding of its own. An incremental one has no files if nothing changed.
+        if has_something_to_restore || entries == 0 || is_incremental {
             return None;
         }
 
@@ -197,7 +203,6 @@ impl ReadArchive {
         // Several links may be a legitimate backup of a directory of links. A single link usually means that tar was
         // pointed at a symbolic link and did not follow it.
         let may_be_backup_of_links = links > 1;
-        // The finding is raised to an error only for an unknown product.
         let is_failure = is_of_unknown_product && requires_data(options) && !may_be_backup_of_links;
         let message = describe_missing_data(&verified.inventory);
         let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), message);
@@ -267,7 +272,8 @@ fn final_findings(
     findings
 }
 
-/// Explains that a problem lies in one member only, and how to accept that member.
+/// Replaces the advice of a finding about the content of one member. The new advice says that only this member is
+/// affected, and how to skip it with `--skip-content`.
 fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
     let Some(path) = &finding.location.entry else { return };
     if finding.severity <= Severity::Info {

@@ -2,6 +2,8 @@
 //!
 //! A `[[folder]]` section of a rule set recognises the directory. One thread then packs it as a tar into a pipe, and
 //! the other end is read like any archive. If a program writes to the directory meanwhile, it is reported as in use.
+//!
+//! A *record* is a file with the digest or signature of another file, such as `SHA256SUMS`.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, PipeWriter};
@@ -53,8 +55,8 @@ impl PackedDirectory {
             && let Some(prefix) = directory.path_in_archives()
         {
             let is_separate_backup = |child: &&Child| {
-                let is_backup = || kind_of(&child.path).is_ok_and(|kind| kind == FileKind::Backup);
-                !child.is_directory && !directory.has_part(&child.name) && is_backup()
+                let is_unrelated_file = !child.is_directory && !directory.has_part(&child.name);
+                is_unrelated_file && kind_of(&child.path).is_ok_and(|kind| kind == FileKind::Backup)
             };
             let separate_backups = children.iter().filter(is_separate_backup).map(|child| child.path.clone()).collect();
             let has_records = has_records(&children);
@@ -90,7 +92,7 @@ impl PackedDirectory {
 
         let packed = packed.map_err(|_| input_error(io::Error::other("packing panicked; please report this")))?;
         let change = match packed {
-            Ok(PackSummary { changed, .. }) => changed.first().map(describe),
+            Ok(PackSummary { changed, .. }) => changed.first().map(describe_change),
             Err(error @ PackError::Shrank { .. }) => Some(error.to_string()),
             // The reader closed the pipe early, and reports the reason itself.
             Err(PackError::Write(_)) => None,
@@ -183,7 +185,8 @@ impl PathSelector for ExcludedPaths<'_> {
     }
 }
 
-/// Finds the directories of a PostgreSQL server that are behind symbolic links: the tablespaces, and perhaps the WAL.
+/// Finds the parts of a PostgreSQL data directory that are stored elsewhere, behind symbolic links. These are the
+/// tablespaces, and perhaps the write-ahead log.
 ///
 /// Returns each target with its path in the tar. That path is the absolute one without the leading slash, which is how
 /// tar stores these directories in a manual backup.
@@ -200,12 +203,13 @@ fn linked_parts(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     targets.filter(|(target, _)| !target.starts_with(&canonical)).collect()
 }
 
-/// Whether a Docker engine is using this swarm directory. A running engine locks its task database.
+/// Whether `directory` holds the state of a Docker Swarm node whose engine is running. Such an engine keeps its task
+/// database locked.
 fn is_engine_running(directory: &Path) -> bool {
     let tasks = File::open(directory.join("worker/tasks.db"));
     tasks.is_ok_and(|tasks| matches!(tasks.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-fn describe(file: &ChangedFile) -> String {
+fn describe_change(file: &ChangedFile) -> String {
     format!("{} {}", escaped(&file.path), file.change)
 }

@@ -11,7 +11,7 @@ use crate::relaxed::RelaxedChecks;
 
 /// The circumstances that make some findings irrelevant.
 pub(crate) struct Grading {
-    /// The format that holds the members, if any were read.
+    /// The format of the innermost content, such as tar, directory or single file. It is `None` if nothing was read.
     pub(crate) format: Option<Format>,
     /// Whether the archive was read to its end.
     pub(crate) is_complete: bool,
@@ -28,7 +28,8 @@ impl Grading {
     }
 
     fn is_irrelevant(&self, code: &'static Code) -> bool {
-        // Any problem may come from a file that was being written.
+        // If a program was writing to the directory, any problem may just be a half-written file. Only the finding that
+        // says so keeps its severity.
         if self.is_in_use && code != &code::SOURCE_CHANGED {
             return true;
         }

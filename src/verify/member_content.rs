@@ -141,10 +141,12 @@ struct Events {
     next: Option<Member<'static>>,
     /// Content that was received, but not read yet.
     chunk: Bytes,
+    /// Whether the archive ends within the current member.
     is_truncated: bool,
 }
 
 impl Events {
+    /// Calls `receive` for each member, until the queue is closed or `receive` fails.
     fn pass_to(mut self, mut receive: impl FnMut(&mut Member<'_>) -> io::Result<()>) -> io::Result<()> {
         loop {
             // Skip the content that the caller left unread.
@@ -175,7 +177,8 @@ impl Events {
     }
 
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if !buffer.is_empty() && !self.fill() && self.is_truncated {
+        let is_at_end_of_member = !buffer.is_empty() && !self.fill();
+        if is_at_end_of_member && self.is_truncated {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive ends within this member"));
         }
         let bytes = self.chunk.len().min(buffer.len());

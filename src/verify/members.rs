@@ -72,9 +72,11 @@ pub fn member_digests(
 /// `receive` later gets that value together with the digests, and can return `Break` to stop the walk.
 pub struct MemberDigester<T, S, R> {
     hasher: MemberHasher<T>,
+    /// Whether the options request any digest.
     is_hashed: bool,
     select: S,
     receive: R,
+    /// Whether `receive` has returned `Break`.
     is_stopped: bool,
     /// Whether the current member was selected.
     is_selected: bool,
@@ -126,7 +128,9 @@ where
         self.is_selected = selected.is_some();
         let Some(value) = selected else { return MemberAction::Skip };
         let content = if self.is_hashed { entry.content_bytes().map(HashedContent::new) } else { None };
-        self.hasher.begin(value, entry.path.len().saturating_add(entry.link.len()), content);
+        // The size of `value` is unknown. It is estimated from the path and the link target, which it usually holds.
+        let value_bytes = entry.path.len().saturating_add(entry.link.len());
+        self.hasher.begin(value, value_bytes, content);
         if content.is_some() { MemberAction::Read } else { MemberAction::Skip }
     }
 

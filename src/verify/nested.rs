@@ -185,6 +185,7 @@ fn share(
     waive: fn(&mut ReadOutcome),
 ) {
     let is_innermost_protected = is_protected(innermost);
+    // The loop goes from the outside in, so this stays true for everything inside the first protected archive.
     let mut is_covered = false;
     for archive in outer {
         is_covered |= is_protected(&archive.result.outcome);
@@ -199,10 +200,14 @@ fn share(
 
 /// Sends the content of one member to the reader of the inner archive, and counts all members.
 struct MemberExtractor {
+    /// The path of the requested member, normalised.
     member: Vec<u8>,
+    /// Whether the content of the other members is read instead of skipped.
     read_all: bool,
     inventory: MemberCounts,
+    /// Whether the requested member has been reached.
     is_found: bool,
+    /// Whether the requested member is a regular file.
     is_file: bool,
     /// Detects members that would write to the path of the requested member during a restore.
     watch: PathWatch,
@@ -211,6 +216,7 @@ struct MemberExtractor {
     has_write_ahead_log: bool,
     /// The sender is dropped after the member, so that the inner archive reaches the end of its input.
     sender: Option<SyncSender<Bytes>>,
+    /// Whether the current member is the one whose content is sent.
     is_sending: bool,
 }
 
@@ -263,8 +269,9 @@ impl Sink for MemberExtractor {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.inventory.count(entry);
         let default_action = if self.read_all { MemberAction::Read } else { MemberAction::Skip };
-        let is_changed = self.watch.entry(entry);
-        if self.is_found && is_changed && self.replacement.is_none() {
+        let writes_to_requested_path = self.watch.entry(entry);
+        let replaces_requested_member = self.is_found && writes_to_requested_path;
+        if replaces_requested_member && self.replacement.is_none() {
             self.replacement = Some(escaped_short(entry.path));
         }
 

@@ -82,9 +82,9 @@ struct ObjectTar<'o> {
 impl ObjectTar<'_> {
     /// Streams one object into the tar.
     fn add_large(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
-        self.begin(prefix, path, object)?;
+        self.write_headers(prefix, path, object)?;
         let mut content = open_object(object).map_err(|error| read_error(path, error))?;
-        self.content(&mut content, object_bytes(object)).map_err(|error| read_error(path, error))
+        self.write_content(&mut content, object_bytes(object)).map_err(|error| read_error(path, error))
     }
 
     /// Downloads the objects in parallel, and then writes them in order.
@@ -92,20 +92,23 @@ impl ObjectTar<'_> {
         let contents = map_in_parallel(batch, SMALL_AT_A_TIME, |(_, object)| download(object));
         for ((path, object), content) in batch.iter().zip(contents) {
             let content = content.map_err(|error| read_error(path, error))?;
-            self.begin(prefix, path, object)?;
-            self.content(&mut content.as_slice(), object_bytes(object)).map_err(|error| read_error(path, error))?;
+            self.write_headers(prefix, path, object)?;
+            self.write_content(&mut content.as_slice(), object_bytes(object))
+                .map_err(|error| read_error(path, error))?;
         }
         Ok(())
     }
 
     /// Writes the header of an object, and those of new directories above it.
-    fn begin(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
+    fn write_headers(&mut self, prefix: &[u8], path: &str, object: &StoredObject) -> Result<(), PackError> {
         let slash: &[u8] = if prefix.is_empty() { b"" } else { b"/" };
         let path = [prefix, slash, path.as_bytes()].concat();
         for (index, _) in path.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
             let directory = path.get(..=index).unwrap_or_default();
+            // The objects are sorted by path. A directory therefore has a header already if it is the last directory
+            // that was written, or one of its parents.
             if !self.directory.starts_with(directory) {
-                self.header(Entry { mode: 0o700, ..Entry::new(directory, EntryKind::Directory) })?;
+                self.write_header(Entry { mode: 0o700, ..Entry::new(directory, EntryKind::Directory) })?;
                 self.directory = directory.to_vec();
             }
         }
@@ -116,17 +119,17 @@ impl ObjectTar<'_> {
         let info = object.info.as_ref();
         let mtime = Timestamp { seconds: info.and_then(|info| info.modified).unwrap_or_default(), nanoseconds: 0 };
         let size = info.map_or(0, |info| info.bytes);
-        self.header(Entry { size, mode: 0o600, mtime, ..Entry::new(&path, EntryKind::File) })
+        self.write_header(Entry { size, mode: 0o600, mtime, ..Entry::new(&path, EntryKind::File) })
     }
 
-    fn header(&mut self, fields: Entry<'_>) -> Result<(), PackError> {
+    fn write_header(&mut self, fields: Entry<'_>) -> Result<(), PackError> {
         let mut header = Vec::new();
         write_header(&fields, &mut header).map_err(|error| PackError::Header { path: fields.path.to_vec(), error })?;
         self.out.write_all(&header).map_err(PackError::Write)
     }
 
     /// Copies exactly `size` bytes, which is the size that the header has already stated.
-    fn content(&mut self, content: &mut dyn io::Read, size: u64) -> io::Result<()> {
+    fn write_content(&mut self, content: &mut dyn io::Read, size: u64) -> io::Result<()> {
         let copied = self.out.write_with(|out| io::copy(&mut content.take(size), out))?;
         if copied < size {
             return Err(io::ErrorKind::UnexpectedEof.into());

@@ -23,7 +23,8 @@ pub struct ReadOptions {
     pub hashes: HashAlgorithms,
     /// The digests to compute for the archive file itself.
     pub archive_hashes: HashAlgorithms,
-    /// Whether `verify()` lists the blobs of a registry, with their SHA-256, to compare its images with its metadata.
+    /// Whether `verify()` lists the blobs (image layers and manifests) in a backup of a container registry. An audit
+    /// needs these lists to compare the backup of the images with the backup of the metadata.
     pub blobs: bool,
     /// Whether to search for members after damage.
     pub salvage: bool,
@@ -69,6 +70,7 @@ pub struct Progress {
     total_bytes: OnceLock<u64>,
     members: AtomicU64,
     is_walking: AtomicBool,
+    /// Whether [`Self::member`] has been called. Until then, the field `member` is not updated.
     is_watched: AtomicBool,
     member: Mutex<Vec<u8>>,
 }

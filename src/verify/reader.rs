@@ -1,4 +1,7 @@
 //! Opens an archive, unwraps its layers and walks its members. Every command reads archives through this module.
+//!
+//! A *layer* is one level of compression or encryption. To *walk* an archive is to pass each member to a [`Sink`]. To
+//! *salvage* it is to continue after damage, instead of stopping there.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -81,6 +84,7 @@ pub(crate) enum GzipDecoding {
 pub struct ArchiveReader {
     /// The open layers. It is `None` if there is no tar to walk, and `outcome` then gives the reason.
     stack: Option<LayerStack>,
+    /// The content that salvaging recovered from the layers, if the options ask for salvaging.
     salvaged: Option<Box<SalvagedArchive>>,
     /// The findings and facts that have been collected so far.
     outcome: ReadOutcome,
@@ -91,6 +95,7 @@ pub struct ArchiveReader {
     progress: Arc<Progress>,
     /// The kind of the content inside the layers: a tar, a cpio archive or a single file.
     kind: ContentKind,
+    /// Whether the file name shows that the backup program duplicity wrote the archive.
     is_by_duplicity: bool,
     volumes: Option<VolumeLog>,
 }
@@ -131,7 +136,7 @@ impl ArchiveReader {
         let mut outcome = ReadOutcome {
             archive: name.clone(),
             is_directory,
-            encryption: match archive.is_protected_elsewhere() {
+            encryption: match archive.is_exempt_from_encryption() {
                 true => RequiredEncryption::NotApplicable,
                 false => RequiredEncryption::new(secrets.expected_encryption(), archive.file_name()),
             },
@@ -150,7 +155,8 @@ impl ArchiveReader {
         options.progress.open(&digests, total_bytes);
 
         let mut checked_secrets = CheckedSecrets { secrets, archive: &name, error: None };
-        // An inner archive already has a budget, which is its share of the budget of the outer archive.
+        // A budget limits the total work for a file, including all archives inside it. An inner archive already has
+        // a share of the budget of its outer archive. Any other archive gets a new budget.
         let limits = match options.limits.budget().is_set() {
             true => options.limits.clone(),
             false => options.limits.with_budget(Budget::new(&options.limits)),
@@ -241,7 +247,7 @@ impl ArchiveReader {
     }
 
     /// Sets the name and the kind of the content, for a caller that has already classified it.
-    pub(crate) fn expect(&mut self, name: FileName<'_>, kind: ContentKind) {
+    pub(crate) fn set_content_kind(&mut self, name: FileName<'_>, kind: ContentKind) {
         self.kind = kind;
         self.is_by_duplicity = name.is_duplicity_archive();
     }
@@ -383,6 +389,7 @@ impl ArchiveReader {
     /// Completes the outcome after reading has ended, with the findings about salvaging and volumes and the digests.
     fn finish(mut self) -> ReadOutcome {
         if let Some(archive) = &self.salvaged {
+            // Salvaging may have undone changes, such as a conversion of line endings, and may have reached a limit.
             let undone = archive.undone.iter().map(Undone::finding);
             let is_reported = |limit: &&Finding| self.outcome.all_findings().any(|finding| finding == *limit);
             let limit = archive.limit.as_ref().filter(|limit| !is_reported(limit)).cloned();
@@ -464,6 +471,7 @@ struct CheckedSecrets<'a> {
 }
 
 impl CheckedSecrets<'_> {
+    /// Keeps the error of `answer`, if it has one, and returns an error of the same kind in its place.
     fn check<T>(&mut self, answer: io::Result<T>) -> io::Result<T> {
         answer.map_err(|error| {
             let kind = error.kind();

@@ -1,4 +1,7 @@
 //! Reports whether the PAR2 files of a damaged archive can repair it.
+//!
+//! PAR2 files hold recovery data from which damaged blocks of a file can be computed. They are *stale* if they were
+//! written for an earlier backup with the same name. A *record* is a stored digest of the archive file.
 
 use std::io::Cursor;
 
@@ -32,7 +35,11 @@ pub(crate) fn add_finding(
     options: &VerifyOptions,
 ) {
     let may_be_damaged = outcome.findings.iter().any(is_damage) && !matches_all_records(outcome);
-    if !may_be_damaged || archive.is_directory() || !archive.can_be_read_again() {
+    if !may_be_damaged {
+        return;
+    }
+    // The comparison with PAR2 files reads the archive a second time, which is impossible for a pipe.
+    if archive.is_directory() || !archive.can_be_read_again() {
         return;
     }
 
@@ -66,7 +73,8 @@ fn passes_own_checks(outcome: &Outcome) -> bool {
     let is_verified = outcome.layers.iter().any(|layer| layer.integrity == Some(Integrity::Verified));
     let is_about_file = |finding: &Finding| finding.severity == Severity::Error && finding.location.entry.is_none();
     let is_truncated = outcome.findings.iter().any(|finding| finding.code == &code::TAR_TRUNCATED);
-    is_verified && !is_truncated && !outcome.findings.iter().any(is_about_file)
+    let has_damage_outside_members = is_truncated || outcome.findings.iter().any(is_about_file);
+    is_verified && !has_damage_outside_members
 }
 
 /// The inputs for deciding whether to recommend a repair.
@@ -137,8 +145,10 @@ impl Advice<'_> {
     }
 }
 
-/// Whether the repair is cheap enough to try in memory. The trial is skipped if other files of the set are damaged.
-/// Each of them would get its own trial, and every trial reads the entire set.
+/// Whether the repair is cheap enough to try in memory.
+///
+/// PAR2 files can cover several archives, and a trial reads all of them. If more than one is damaged, each would get
+/// such a trial, so none is made.
 fn is_trial_affordable(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
     assessment.damaged_elsewhere == 0 && content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
 }

@@ -40,14 +40,16 @@ impl<'a> RelaxedChecks<'a> {
         for set in &options.rules {
             let Some(applied) = applied.iter().find(|applied| applied.id == set.id()) else { continue };
             let built_in = find_built_in(set.id());
-            if built_in.is_some_and(|built_in| built_in.text() == set.text()) {
+            let is_unchanged_built_in = built_in.is_some_and(|built_in| built_in.text() == set.text());
+            if is_unchanged_built_in {
                 continue;
             }
             let file = escaped(set.file_name().as_bytes());
-            // A user's rule set can replace a built-in one in two ways. It has the same ID, or it displaces another
-            // set that would have applied. Sets that the user selected by name never compete with others, so they
-            // only count as displacing one if veritar has rules for their product.
+            // A user's rule set can replace a built-in one in two ways. The first is to have the same ID.
             let has_built_in_id = built_in.is_some();
+            // The second is to be used in place of another set. `is_only_match` says that no other set recognised
+            // the archive. If the user named the set, the others were never tried, so it is assumed that one of them
+            // would have applied if veritar has rules for the same product.
             let is_named = options.selection == RuleSelection::Named;
             let displaces_other_set = || match is_named {
                 true => !applied.is_only_match && is_known_product(set.product()),

@@ -3,6 +3,9 @@
 //! The checksum or authentication tag of a layer is only checked after its last byte, when the layer is closed. Until
 //! then, everything that was read from it may be damaged or forged. Reading therefore returns an [`Unsettled`] value.
 //! Only [`settle`](Unsettled::settle) releases the findings and facts.
+//!
+//! A *record* is a stored digest or signature of the archive file. One source of records is the *receipt*, which
+//! `veritar backup` writes next to each archive.
 
 use veritar_archive::{WalkSummary, tar};
 use veritar_core::code::{self, Severity};
@@ -211,12 +214,15 @@ impl ComparedRecords {
     pub(crate) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
         let mut compared = Self::default();
         let results: Vec<(Comparison, Vec<Finding>)> = records.iter().map(compare).collect();
-        let matches =
-            |record: &Record, comparison: &Comparison| record.hashes().any() && comparison.agrees == Some(true);
-        let has_match = records.iter().zip(&results).any(|(record, (comparison, _))| matches(record, comparison));
+        let has_matching_digest = records
+            .iter()
+            .zip(&results)
+            .any(|(record, (comparison, _))| record.hashes().any() && comparison.agrees == Some(true));
 
         for (record, (mut comparison, findings)) in records.iter().zip(results) {
-            if has_match && record.may_be_outdated() && comparison.agrees == Some(false) {
+            let is_mismatch = comparison.agrees == Some(false);
+            let is_outdated = is_mismatch && has_matching_digest && record.may_be_outdated();
+            if is_outdated {
                 comparison.meaning = "outdated: another record has the digest of this file";
             } else {
                 compared.findings.extend(findings);
@@ -289,7 +295,9 @@ impl ReadOutcome {
     /// also proves where the archive comes from.
     fn require_encryption(&mut self) {
         let is_protected = self.is_encrypted() || self.is_signed();
-        if self.encryption == RequiredEncryption::Mandatory && self.summary.is_some() && !is_protected {
+        // Without a summary, the content was not read, and another finding already says why.
+        let needs_protection = self.encryption == RequiredEncryption::Mandatory && self.summary.is_some();
+        if needs_protection && !is_protected {
             let message =
                 "the archive should be encrypted, as its name says, but is not; the passphrase or key was not used";
             self.findings.push(Finding::new(&code::OPENPGP_NOT_ENCRYPTED, Location::whole(), message));

@@ -18,7 +18,8 @@ impl SeverityOverrides {
     /// # Errors
     /// Returns [`SeverityLocked`] if the code must remain an error. See [`Code::is_fixed`].
     pub fn set(&mut self, code: &'static Code, severity: Severity) -> Result<(), SeverityLocked> {
-        if code.is_fixed() && code.severity == Severity::Error && severity < Severity::Error {
+        let must_remain_error = code.is_fixed() && code.severity == Severity::Error;
+        if must_remain_error && severity < Severity::Error {
             return Err(SeverityLocked(code));
         }
         self.0.push((code, severity));

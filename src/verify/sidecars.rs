@@ -2,6 +2,8 @@
 //!
 //! Sidecar files are separate files that belong to an archive: its receipt, checksums and signatures, the manifest and
 //! other parts of a backup, or the log of a database.
+//!
+//! The rules can ask for such a file, and then check it with *probes*, which are parsers for one kind of content.
 
 use std::io::{self, Read as _};
 use std::sync::Arc;
@@ -64,39 +66,52 @@ fn read_manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
     Ok(BackupManifest::absent(name, || archive.sibling_names().ok()))
 }
 
-/// Returns the sidecar files that the rules ask for. Each has its file name, and the member path that the rules use.
-fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<(String, Vec<u8>)> {
+/// A sidecar file that the rules ask for.
+struct WantedFile {
+    /// The name of the file in the directory of the archive.
+    name: String,
+    /// The member path by which the rules know the file.
+    path: Vec<u8>,
+}
+
+fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<WantedFile> {
     let wanted = evaluator.sidecar_patterns();
     // If the rules ask by pattern instead of by exact name, the directory must be listed.
     let Some(paths) = wanted.names() else {
         let mut names = archive.sibling_names().unwrap_or_default();
         names.retain(|name| wanted.contains(name.as_bytes()));
-        return names.into_iter().map(|name| (name.clone(), name.into_bytes())).collect();
+        return names.into_iter().map(|name| WantedFile { path: name.clone().into_bytes(), name }).collect();
     };
 
-    // The rules know a database file only by a fixed member path, and ask for its log by that path plus a suffix such
-    // as `-wal`. The suffix is therefore moved to the real file name, which gives `shop.db-wal` for `shop.db`.
+    // A database file such as `shop.db` is presented to the rules as an archive with one member, under a fixed path.
+    // The rules ask for its log by that path plus `-wal`. Replacing the fixed path with the real file name gives
+    // `shop.db-wal`.
     let archive_name = archive.file_name().unwrap_or_default();
     let only_top_level_name = evaluator.only_top_level_name();
     let file_name = |path: &[u8]| match only_top_level_name.and_then(|member| path.strip_prefix(member)) {
         Some(suffix) => format!("{archive_name}{}", String::from_utf8_lossy(suffix)),
         None => String::from_utf8_lossy(path).into_owned(),
     };
-    paths.into_iter().map(|path| (file_name(path), path.to_vec())).collect()
+    paths.into_iter().map(|path| WantedFile { name: file_name(path), path: path.to_vec() }).collect()
+}
+
+/// The result of reading the sidecar files that the rules ask for.
+pub(crate) struct SidecarResults {
+    pub(crate) findings: Vec<Finding>,
+    /// Whether there is a write-ahead log whose changes could not be read.
+    pub(crate) has_unread_log: bool,
 }
 
 /// Passes the sidecar files of `archive` to the rules, as if they were members.
-///
-/// Returns the findings about those files, and whether there is a write-ahead log whose changes could not be read.
 pub(crate) fn add_members(
     evaluator: &mut RuleEvaluator,
     content_check: &mut ContentCheck<'_>,
     archive: &ArchivePath,
     options: &VerifyOptions,
-) -> io::Result<(Vec<Finding>, bool)> {
+) -> io::Result<SidecarResults> {
     let mut findings = Vec::new();
     let mut has_unread_log = false;
-    for (name, path) in wanted_files(evaluator, archive) {
+    for WantedFile { name, path } in wanted_files(evaluator, archive) {
         let Some(file) = archive.with_file_name(&name) else { continue };
         if !file.exists() || !file.can_be_read_again() {
             continue;
@@ -113,9 +128,9 @@ pub(crate) fn add_members(
             let input = ProbeInput { path: &path, size, settings: &spec.settings, limits, restore_time: None };
             probes.push((spec.kind.start)(&input));
         }
-        // The general content check is only needed if no probe of a rule already finds all damage.
-        let is_probed = requests.iter().any(|request| finds_all_damage(request.spec().kind));
-        if !is_probed && options.judged_content.matches(&path) {
+        // A probe that finds all damage makes the general content check unnecessary.
+        let is_covered_by_probes = requests.iter().any(|request| finds_all_damage(request.spec().kind));
+        if !is_covered_by_probes && options.judged_content.matches(&path) {
             content_check.begin(&path, size);
         }
 
@@ -138,12 +153,13 @@ pub(crate) fn add_members(
         for (request, probe) in requests.iter().zip(probes) {
             let result = Arc::new(probe.finish());
             let has_changes = result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
-            has_unread_log |= !has_changes && size > 0 && name.ends_with("-wal");
+            let is_non_empty_log = size > 0 && name.ends_with("-wal");
+            has_unread_log |= is_non_empty_log && !has_changes;
             if has_changes && let Some((_, code, message)) = LOGS.iter().find(|(suffix, ..)| name.ends_with(suffix)) {
                 findings.push(Finding::new(code, Location::whole(), *message));
             }
             evaluator.add_probe_result(request, &path, 0, &result);
         }
     }
-    Ok((findings, has_unread_log))
+    Ok(SidecarResults { findings, has_unread_log })
 }

@@ -2,6 +2,9 @@
 //!
 //! The verdict waits until every layer is closed, and ignores what was read inside a layer that failed its
 //! authentication.
+//!
+//! A *layer* is one level of compression or encryption. A *rule set* describes the backups of one product. A *sidecar
+//! file* is a separate file that belongs to the archive, such as its checksum file.
 
 use std::io;
 use std::sync::Arc;
@@ -133,9 +136,9 @@ fn read_with_sidecars(
     let mut archive = read_without_sidecars(archive, options, secrets, member_digests)?;
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         let mut content = ContentCheck::new(options, options.read.limits.clone(), secrets);
-        let (findings, has_unread_log) = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
-        archive.sidecar_findings = findings;
-        archive.has_write_ahead_log |= has_unread_log;
+        let sidecars = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
+        archive.sidecar_findings = sidecars.findings;
+        archive.has_write_ahead_log |= sidecars.has_unread_log;
     }
     Ok(ReadArchive { location: Some(path), records, directories, ..archive })
 }
@@ -192,8 +195,8 @@ fn read_without_sidecars(
     Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, ..read })
 }
 
-/// duplicity stores complete files in this directory. Its other directories hold pieces, deltas and signatures under
-/// the names of the files.
+/// The backup program duplicity stores complete files in this directory. Its other directories hold pieces, deltas and
+/// signatures under the names of the files, so their content would look damaged.
 const DUPLICITY_COMPLETE_FILES: &[u8] = b"snapshot/";
 
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
@@ -205,6 +208,8 @@ pub(crate) fn read_opened(
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let read = &options.read;
+    // Two limits are shared with any outer archive: the total work (the budget) and the memory for SQLite logs. The
+    // reader knows how much of each is left for this archive.
     let mut limits = read.limits.with_budget(reader.limits().budget().clone());
     limits.sqlite_log_bytes = reader.limits().sqlite_log_bytes;
 
@@ -274,6 +279,7 @@ pub fn verify_inside(
     for OuterArchive { file_name, result } in outer {
         let (outcome, content) = result.into_parts();
         let is_member_read = content.as_ref().is_some_and(|content| content.is_member_read);
+        // The last iteration sets the final value, from the archive that directly contains the innermost one.
         if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
             innermost.has_write_ahead_log = content.has_write_ahead_log;
         }

@@ -77,6 +77,7 @@ impl ChecksumList {
     fn add(&mut self, file: ListedFile) {
         let sha256 = file.digest.filter(|(algorithm, _)| *algorithm == ChecksumAlgorithm::Sha256);
         let sha256 = sha256.and_then(|(_, digest)| digest.try_into().ok());
+        // Both spellings are in the composed form of Unicode (NFC). In `unix`, backslashes have also become slashes.
         let written = composed(&file.name);
         let unix = unix_name(&file.name);
         if is_garbled(&unix) {
@@ -184,10 +185,14 @@ impl ChecksumList {
         if lines.is_empty() && is_for_this_archive {
             lines = select(&|line| line.has_file_name(paths));
         }
-        if lines.is_empty() && paths.is_empty() {
+        if !lines.is_empty() {
+            return lines;
+        }
+
+        if paths.is_empty() {
             // Standard input has no path, so every line applies to it.
             lines = self.lines.iter().collect();
-        } else if lines.is_empty() && is_for_this_archive && self.has_single_digest() {
+        } else if is_for_this_archive && self.has_single_digest() {
             // A file such as `NAME.sha256` applies whatever name it states. In a list from `--checksums`, only the
             // lines without a name apply.
             lines = self.lines.iter().filter(|line| scope == ChecksumScope::Archive || line.name.is_none()).collect();
@@ -199,6 +204,11 @@ impl ChecksumList {
     fn has_single_digest(&self) -> bool {
         self.lines.windows(2).all(|pair| pair[0].sha256 == pair[1].sha256)
     }
+}
+
+/// Whether one of `paths` ends with `name`. An empty name matches none of them.
+fn any_ends_with(paths: &[PathBuf], name: &Path) -> bool {
+    !name.as_os_str().is_empty() && paths.iter().any(|path| path.ends_with(name))
 }
 
 /// Whether a line contains a run of at least 64 hexadecimal digits, which is the length of a SHA-256.
@@ -260,14 +270,14 @@ impl Line {
         // `../NAME` is in the parent directory, so it cannot be this archive. `../DIRECTORY/NAME` can be, because
         // DIRECTORY may be the one that contains the list.
         let is_above = leaves_directory && resolved.components().count() == 1;
-        !resolved.as_os_str().is_empty() && !is_above && paths.iter().any(|path| path.ends_with(&resolved))
+        !is_above && any_ends_with(paths, &resolved)
     }
 
     /// Like `is_about`, but ignores the first directory of the name.
     fn matches_without_first_directory(&self, paths: &[PathBuf]) -> bool {
         let (resolved, leaves_directory) = self.path();
         let below: PathBuf = resolved.components().skip(1).collect();
-        !below.as_os_str().is_empty() && !leaves_directory && paths.iter().any(|path| path.ends_with(&below))
+        !leaves_directory && any_ends_with(paths, &below)
     }
 
     /// Whether the name is an absolute path of Unix or of Windows, such as `C:/backups/NAME`.

@@ -1,4 +1,7 @@
 //! Reads the content digest of an archive from a receipt or report.
+//!
+//! The *content digest* is one SHA-256 over the paths and digests of all members. A *receipt* is the JSON file that
+//! `veritar backup` writes next to each archive.
 
 use veritar_core::from_hex;
 

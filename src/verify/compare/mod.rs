@@ -4,6 +4,8 @@
 //! Each source of digests or signatures, such as a receipt or a checksum file, is represented by a [`Record`]. A
 //! matching digest rules out bit rot. Only a signature also rules out that an attacker replaced both the file and its
 //! digest.
+//!
+//! A *receipt* is the JSON file that `veritar backup` writes next to each archive.
 
 mod checksums;
 mod content;
@@ -29,7 +31,7 @@ pub struct Record {
     /// The name of the file or option that the record comes from.
     origin: String,
     content: RecordContent,
-    /// Whether the user asked for this comparison with an option. The archive then cannot pass unless it is compared.
+    /// Whether the user asked for this comparison with an option. It is then an error if the comparison is impossible.
     is_required: bool,
     /// Whether the record is older than the archive.
     is_older: bool,
@@ -188,7 +190,8 @@ impl Record {
         if let RecordContent::Signatures(signatures) = &self.content { Some(signatures) } else { None }
     }
 
-    /// Whether a mismatch with this record is ignored if another record matches.
+    /// Whether the record may describe an earlier archive with the same name. If the archive matches another record,
+    /// a mismatch with this one is then ignored.
     #[doc(hidden)]
     pub fn may_be_outdated(&self) -> bool {
         self.is_directory_wide

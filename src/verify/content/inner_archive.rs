@@ -1,4 +1,7 @@
 //! Verifies a member that is compressed, encrypted or an archive, in the same way as a separate file.
+//!
+//! A *layer* is one level of compression or encryption. The findings about the inner archive become *faults* of the
+//! member, which the rules of the outer archive then report.
 
 use std::sync::{Arc, OnceLock};
 
@@ -94,7 +97,7 @@ pub(super) struct InnerArchive {
     /// The kind of the member according to its first bytes, before any layer is removed.
     pub(super) kind: ContentKind,
     pub(super) options: Arc<InnerOptions>,
-    /// The member's share in the budget of the outermost file.
+    /// The member's share of the total work that is allowed for the outermost file.
     pub(super) budget: Budget,
     /// The number of bytes to return in [`MemberResult::decoded_start`]. It is ignored for an archive, database or
     /// dump.
@@ -119,7 +122,8 @@ impl InnerArchive {
         options.limits = options.limits.with_budget(self.budget.clone());
         options.limits.sqlite_log_bytes = self.sqlite_log_bytes;
         let name = FileName::new(&self.path);
-        if !name.inside_layers().promise().is_backup() {
+        let is_named_like_backup = name.inside_layers().promise().is_backup();
+        if !is_named_like_backup {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
         }
 
@@ -129,7 +133,7 @@ impl InnerArchive {
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, ContentOrigin::Member);
         if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_)) {
-            reader.expect(name, kind);
+            reader.set_content_kind(name, kind);
             return self.verify_container(reader, kind, secrets);
         }
 
@@ -208,9 +212,10 @@ impl InnerArchive {
                 continue;
             }
 
-            let is_certain = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
+            // A limit is passed on like a failure, because the user can raise it.
+            let is_failure_or_limit = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
             let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
-            let is_inconclusive_archive = !is_certain && !is_single_file;
+            let is_inconclusive_archive = !is_failure_or_limit && !is_single_file;
             if is_inconclusive_archive {
                 // The inner archive is inconclusive, for example for lack of a key, so it counts as not checked.
                 result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
@@ -221,7 +226,7 @@ impl InnerArchive {
             }
         }
 
-        result.add_faults(damage);
+        result.set_faults(damage);
         let content = result.content.get_or_insert_default();
         content.incomplete = incomplete;
         content.file = if let ContentKind::File(file) = kind { Some(file) } else { None };
@@ -235,7 +240,8 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
     let is_encrypted = read.layers.iter().any(|layer| layer.encrypted);
     let errors = || read.all_findings().filter(|finding| finding.severity == Severity::Error);
     let damage: Vec<Finding> = errors().filter(|finding| finding.code.on_error == OnError::Fail).cloned().collect();
-    let mut result = match errors().next() {
+    let first_error = errors().next();
+    let mut result = match first_error {
         // The layers are intact, so the member counts as checked unless its content was already counted.
         None if content.counts == ContentCounts::default() => {
             MemberResult { counts: ContentCounts::CHECKED, ..content }
@@ -246,13 +252,14 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
         // A layer is damaged.
         Some(_) => {
             let mut result = MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::with_data() };
-            result.add_faults(damage.into_iter().map(to_fault));
+            result.set_faults(damage.into_iter().map(to_fault));
             result
         }
     };
-    if result.content.is_none() {
+    let has_no_faults = result.content.is_none();
+    if has_no_faults {
         let warnings = read.all_findings().filter(|finding| LOSS_WARNINGS.contains(&finding.code));
-        result.add_faults(warnings.cloned().map(to_fault));
+        result.set_faults(warnings.cloned().map(to_fault));
     }
     result.is_encrypted = is_encrypted;
     result
@@ -262,7 +269,7 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
 pub(super) fn not_read(reason: &str) -> MemberResult {
     let mut result = MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() };
     let message = format!("inner archive not read; {reason}");
-    result.add_faults([ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None }]);
+    result.set_faults([ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None }]);
     result
 }
 

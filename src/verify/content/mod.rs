@@ -35,7 +35,7 @@ pub use counts::ContentCounts;
 /// The result for one member.
 #[derive(Default)]
 pub(crate) struct MemberResult {
-    /// The faults and evidence to pass to the rules, if there are any.
+    /// The problems (*faults*) and the facts that the check found, for the rules. It is `None` if there are none.
     pub(crate) content: Option<CheckedContent>,
     /// Counts the member itself, and any nested members that could not be checked.
     pub(crate) counts: ContentCounts,
@@ -52,7 +52,8 @@ impl MemberResult {
         Self { has_data: true, ..Self::default() }
     }
 
-    fn add_faults(&mut self, faults: impl IntoIterator<Item = ContentFault>) {
+    /// Stores `faults` as the problems of the member, in place of any earlier ones. An empty list changes nothing.
+    fn set_faults(&mut self, faults: impl IntoIterator<Item = ContentFault>) {
         let mut result = ProbeResult::default();
         result.extend_faults(faults);
         if !result.faults().is_empty() {
@@ -82,7 +83,7 @@ enum CheckState {
     Idle,
     /// The member is classified once this many bytes have arrived.
     AwaitingHead(usize),
-    /// The member is a database, a dump, or the log of a database.
+    /// The member is a database, a dump, or the log of a database. The second field is its kind, or `None` for a log.
     Probing(Box<dyn Probe>, Option<SingleFile>),
     /// The member is compressed, encrypted or an archive.
     Opening(Box<Feed>),
@@ -206,6 +207,7 @@ impl<'s> ContentCheck<'s> {
         self.secrets.error.take()
     }
 
+    /// Classifies the member by the bytes in `self.head`, and then passes those bytes to the chosen check.
     fn decide_by_collected_head(&mut self) {
         let head = std::mem::take(&mut self.head);
         self.state = self.decide(&head);

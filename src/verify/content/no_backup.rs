@@ -33,6 +33,8 @@ pub(super) fn not_checked(reason: String) -> MemberResult {
     by_treatment(Treatment::CannotCheck, || reason)
 }
 
+/// Builds the result for a `treatment`, which says whether such a member is ignored, is an error or a warning, or
+/// cannot be checked. `description` completes the message.
 fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> MemberResult {
     let (code, severity, introduction) = match treatment {
         Treatment::Check | Treatment::Skip => return MemberResult::with_data(),
@@ -45,7 +47,7 @@ fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> M
         _ => MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::default() },
     };
     let message = format!("{introduction} {}", description());
-    result.add_faults([ContentFault { code, severity: Some(severity), message, offset: None }]);
+    result.set_faults([ContentFault { code, severity: Some(severity), message, offset: None }]);
     result
 }
 
@@ -53,40 +55,41 @@ fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> M
 #[derive(Default)]
 pub(super) struct ZeroRun {
     zeros: u64,
-    /// Whether a non-zero byte has been seen.
-    has_ended: bool,
+    /// Whether a byte other than zero has been seen, which ends the count.
+    has_non_zero_byte: bool,
 }
 
 impl ZeroRun {
     pub(super) fn update(&mut self, bytes: &[u8]) {
-        if !self.has_ended {
+        if !self.has_non_zero_byte {
             let zeros = leading_zeros(bytes);
             self.add_zeros(to_u64(zeros));
-            self.has_ended = zeros < bytes.len();
+            self.has_non_zero_byte = zeros < bytes.len();
         }
     }
 
     pub(super) fn add_zeros(&mut self, count: u64) {
-        if !self.has_ended {
+        if !self.has_non_zero_byte {
             self.zeros = self.zeros.saturating_add(count);
         }
     }
 
     pub(super) fn finish(self, name: FileName<'_>) -> MemberResult {
-        let Self { zeros, has_ended } = self;
+        let Self { zeros, has_non_zero_byte } = self;
         // An empty tar consists of zeros. It is intact, and it is a legitimate member, for example as a layer of an
         // image.
         let has_size_of_empty_tar = zeros <= MAX_EMPTY_ARCHIVE_BYTES && zeros.is_multiple_of(to_u64(BLOCK_BYTES));
-        if name.promise() == ExpectedContent::Archive && has_size_of_empty_tar && !has_ended {
+        let looks_like_empty_tar = has_size_of_empty_tar && !has_non_zero_byte;
+        if looks_like_empty_tar && name.promise() == ExpectedContent::Archive {
             return MemberResult::default();
         }
-        let description = || match has_ended {
+        let description = || match has_non_zero_byte {
             true => format!("it begins with {zeros} zeros"),
             false => format!("it contains only zeros ({zeros} bytes)"),
         };
         let mut result =
             by_treatment(treatment(ContentKind::Zeros, name.promise(), ContentOrigin::Member), description);
-        result.has_data &= has_ended;
+        result.has_data &= has_non_zero_byte;
         result
     }
 }

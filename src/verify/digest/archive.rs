@@ -35,8 +35,10 @@ struct Results {
 /// Computes digests of the archive file and verifies its detached signatures.
 #[derive(Clone)]
 pub struct ArchiveHasher {
+    /// Whether there is any digest to compute or signature to verify.
     is_needed: bool,
     digests: DigestHasher,
+    /// Computes MD5 and SHA-1.
     legacy: LegacyHasher,
     signatures: Vec<DetachedSignatures>,
 }

@@ -3,6 +3,9 @@
 //! Small members are collected into batches, and a worker hashes two members of a batch at a time. A large member gets
 //! its own queue of pieces, which one worker at a time hashes in order. Each member has a *slot* for its result, so
 //! that results are returned in the order of the archive.
+//!
+//! The *budget* of the pool limits the bytes that wait for a worker. The reader spends from it when it queues content,
+//! and blocks if it is used up. A worker refunds the bytes once it has hashed them.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -149,6 +152,12 @@ impl<T> Pending<T> {
         self.slots.front().is_some_and(|slot| matches!(slot.result, SlotResult::Waiting))
     }
 
+    /// Whether the queue is full, and a worker has yet to deliver the result that would free a slot.
+    fn is_waiting_for_space(&self) -> bool {
+        let will_next_arrive = self.is_next_missing() && !self.is_failed;
+        self.is_full() && will_next_arrive
+    }
+
     fn pop(&mut self) -> Option<(T, Option<Digests>)> {
         let SlotResult::Ready(digests) = self.slots.front()?.result else { return None };
         let slot = self.slots.pop_front()?;
@@ -267,7 +276,7 @@ impl<T: Send + 'static> MemberHasher<T> {
         // The last slot belongs to the current member. Waiting for it would deadlock, because the caller has yet to
         // pass in its content.
         let has_earlier_members = pending.slots.len() > 1;
-        while has_earlier_members && pending.is_full() && pending.is_next_missing() && !pending.is_failed {
+        while has_earlier_members && pending.is_waiting_for_space() {
             pending = self.results.arrived.wait(pending).unwrap_or_else(PoisonError::into_inner);
         }
         pending.pop()
@@ -348,6 +357,7 @@ struct MemberQueue {
 
 struct MemberQueueState {
     pieces: VecDeque<Bytes>,
+    /// The hasher is `None` while a worker has taken it.
     hasher: Option<DigestHasher>,
     /// Whether a worker runs this queue or is about to.
     is_running: bool,

@@ -1,6 +1,9 @@
 //! Defines the part of a JSON report that describes one archive.
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+//!
+//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An *audit* checks whether a cluster
+//! can be restored from its backups, and a *rehearsal* tries that restore.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -4,6 +4,8 @@
 //! first assumed to be a rename, and `web2` joins the lineage of `web1`. If `web1` then writes again, there must be two
 //! hosts, and `web1` starts a new lineage. Each receipt records its lineage, so the result does not change when
 //! receipts are pruned.
+//!
+//! A *series* is the sequence of backups of one source. A *receipt* is the JSON file that describes one of them.
 
 use std::collections::BTreeMap;
 

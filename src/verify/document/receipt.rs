@@ -290,12 +290,14 @@ impl Receipt {
         let mut further_ids = self.secret.iter().flat_map(|secret| &secret.also_opens);
         let has_same_id = self.secret_id() == other_id || further_ids.any(|id| *id == other_id);
 
-        // The identifier is inherited when secrets are added or removed, so two archives can have the same identifier
-        // and still have no secret in common.
+        // The identifier stays the same when one secret is added or removed. After key B is added and key A is later
+        // removed, the first and the last archive have the same identifier, but no secret in common. An equal
+        // identifier therefore needs one of these confirmations.
         let has_common_recipient = self.recipients().iter().any(|recipient| other.recipients().contains(recipient));
         let needs_no_known_secret = other.is_unencrypted() || other.secret.is_none();
         let neither_needs_a_key = !self.needs_a_key() && !other.needs_a_key();
-        has_same_id && (has_common_recipient || needs_no_known_secret || neither_needs_a_key)
+        let is_confirmed = has_common_recipient || needs_no_known_secret || neither_needs_a_key;
+        has_same_id && is_confirmed
     }
 
     /// Returns the digests of the keys that the archive is encrypted to. Receipts of the first releases have none.

@@ -1,4 +1,6 @@
 //! Compares the size of a backup with the sizes of the earlier backups of its series.
+//!
+//! A *series* is the sequence of backups of one source. A *receipt* is the JSON file that describes one of them.
 
 use veritar_core::human_bytes;
 
@@ -22,8 +24,8 @@ impl Receipt {
         self.earlier_content_bytes = sizes;
     }
 
-    /// Whether the size of this product's backups reflects how much data they hold. That is not true for a swarm, whose
-    /// log shrinks whenever the engine replaces it with a snapshot.
+    /// Whether the size of this product's backups reflects how much data they hold. That is not true for Docker Swarm,
+    /// whose log shrinks whenever the engine replaces it with a snapshot.
     pub fn has_steady_size(&self) -> bool {
         self.product != "swarm"
     }

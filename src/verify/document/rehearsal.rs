@@ -1,4 +1,5 @@
-//! Defines the report of `veritar rehearse`, which tests backups by restoring them into a temporary engine.
+//! Defines the report of `veritar rehearse`, which tests backups by restoring them into a temporary Docker
+//! engine.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

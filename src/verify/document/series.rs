@@ -2,6 +2,9 @@
 //!
 //! Hosts can share a name, clones share a machine identifier, and a restored cluster keeps its identifiers. A series is
 //! therefore identified by its name together with the machine and host that write it.
+//!
+//! A *receipt* is the JSON file that describes one backup. A *lineage* is one host under all the names that it has had.
+//! A *plan* is a file that lists several backups to run, each in an *entry*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,8 +44,8 @@ pub struct SeriesDecisions {
     /// The decisions, by the name of their series.
     #[serde(default)]
     pub series: BTreeMap<String, Decision>,
-    /// The archives that are protected from deletion, each with the reason. Each also has a hold file, but earlier
-    /// releases read only this list.
+    /// The archives that are protected from deletion, each with the reason. The protection is also stored in a file
+    /// `ARCHIVE.hold`, but earlier releases read only this list.
     #[serde(default)]
     pub held: BTreeMap<String, String>,
 }
@@ -89,6 +92,16 @@ impl Acceptance {
     pub fn covers(&self, receipt: &Receipt) -> bool {
         self.archives.get(&receipt.archive) == Some(&receipt.created)
     }
+}
+
+/// The key that sorts the backups of a series in the order of writing. The fields are compared from first to last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct WritingOrder {
+    /// Sequence numbers restart when a series is renamed, so backups under an old name must sort first.
+    has_current_name: bool,
+    sequence: u64,
+    /// The time comes last, because clocks can be set back.
+    created: Timestamp,
 }
 
 /// The lineages of each series name and machine identifier.
@@ -168,11 +181,9 @@ impl SeriesDecisions {
         Some(accepted.unwrap_or(writer))
     }
 
-    /// Returns the key that sorts the backups of a series in the order of writing. The time comes last, because clocks
-    /// can be set back. Sequence numbers restart when a series is renamed, so backups under an old name sort first.
-    fn writing_order(&self, receipt: &Receipt) -> (bool, u64, Timestamp) {
+    fn writing_order(&self, receipt: &Receipt) -> WritingOrder {
         let has_current_name = self.current_name(&receipt.family) == receipt.family;
-        (has_current_name, receipt.sequence, receipt.created)
+        WritingOrder { has_current_name, sequence: receipt.sequence, created: receipt.created }
     }
 
     /// Returns the lineages of the hosts that wrote `receipts`, by series name and machine identifier.

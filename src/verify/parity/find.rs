@@ -3,6 +3,9 @@
 //! Files with the same base name, such as `BASE.par2` and `BASE.vol0+1.par2`, form a *group*. Each file of a group is
 //! a *volume*. A group that is named after the archive is always read. Other groups, in the directory of the archive
 //! or above it, are first read only far enough to learn which files they cover.
+//!
+//! A *recovery set* consists of the files that were protected together, and the recovery blocks that were computed from
+//! them. A *receipt* is the JSON file that `veritar backup` writes next to each archive.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -65,11 +68,12 @@ struct Group {
 pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Vec<FoundSet>, ParityError> {
     let identity = Identity::new(archive);
     let levels = if archive.file().is_some() { MAX_PARENT_LEVELS } else { 0 };
-    let mut problem = None;
+    let mut first_error = None;
     for level in 0..=levels {
         let groups = groups(archive, &identity, level, directories);
         let mut covering: Vec<(Match, &Group)> =
             groups.iter().filter_map(|group| Some((best_match(group, &identity)?, group))).collect();
+        // The group that is named after the archive comes first. The others follow from the strongest match on.
         covering.sort_by_key(|(reason, group)| (!group.has_archive_name, *reason));
 
         let mut sets = Vec::new();
@@ -81,7 +85,7 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
             match read_sets(archive, group, &identity) {
                 Ok(more) => sets.extend(more),
                 // Errors are only reported for PAR2 files that clearly belong to the archive.
-                Err(error) if !reason.is_weak() => problem = problem.or(Some(error)),
+                Err(error) if !reason.is_weak() => first_error = first_error.or(Some(error)),
                 Err(_) => {}
             }
         }
@@ -90,7 +94,7 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
             return Ok(sets);
         }
     }
-    match problem {
+    match first_error {
         Some(error) => Err(error),
         None => Ok(Vec::new()),
     }
@@ -208,10 +212,10 @@ fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> R
     let volumes = &group.volumes;
     let mut packets = Packets::default();
     let mut unreadable = None;
-    let mut largest = PLAUSIBLE_BLOCK_BYTES.max(archive.bytes().unwrap_or(0));
+    let mut max_block_bytes = PLAUSIBLE_BLOCK_BYTES.max(archive.bytes().unwrap_or(0));
     for (volume, path) in volumes.iter().enumerate() {
         let scanned = path.read_at().and_then(|file| {
-            largest = largest.max(file.size());
+            max_block_bytes = max_block_bytes.max(file.size());
             scan(&*file, RecoveryPackets::Read, |set, packet| packets.add(set, packet, volume))
         });
         // An unreadable volume is not an error yet, because the other volumes may be enough.
@@ -221,7 +225,7 @@ fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> R
     let mut sets = Vec::new();
     let mut reason = "no packet is intact".to_owned();
     for packets in packets.sets.into_values() {
-        match packets.assemble(largest) {
+        match packets.assemble(max_block_bytes) {
             Ok(set) => match found_set(set, group, identity) {
                 Some(found) => sets.push(found),
                 None => reason = format!("it covers no file with the name {}", escaped_short(name)),
@@ -253,7 +257,7 @@ fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option
 
     let depth_in_set = directory_count(&files[archive_index].name);
     let base_level = match reason {
-        // The name in the set describes where the archive is, so its depth is the distance to the base directory.
+        // The name in the set says where the archive is. For `a/b/ARCHIVE`, the base directory is two levels up.
         Match::Path | Match::FileName => depth_in_set,
         // The archive was renamed, and may have been moved deeper than its old name says. The base directory is never
         // below the PAR2 files, so it is at least as far up as they are.

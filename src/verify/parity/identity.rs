@@ -2,6 +2,9 @@
 //!
 //! The name alone is not enough, because the archive may have been renamed or moved since the set was created. In this
 //! file, `level` is the number of directories from the archive up to the PAR2 files.
+//!
+//! A *recovery set* consists of the files that PAR2 files protect together. It names each of them by its path from one
+//! *base directory*.
 
 use std::cell::OnceCell;
 
@@ -72,7 +75,8 @@ impl<'a> Identity<'a> {
             files.iter().enumerate().filter_map(|(index, file)| Some((index, self.by_content(file, level)?)));
         let candidates: Vec<(usize, Match)> = by_content.collect();
         let (index, reason) = candidates.iter().copied().min_by_key(|(_, reason)| *reason)?;
-        // Being missing identifies a file only if no other file is missing, and the PAR2 files are next to the archive.
+        // `Match::Missing` is only a guess that the archive is the missing file under a new name. The guess needs a
+        // single candidate, and PAR2 files in the directory of the archive.
         let is_only_candidate = candidates.len() == 1 && level == 0;
         if reason == Match::Missing && !is_only_candidate {
             return None;
@@ -83,8 +87,8 @@ impl<'a> Identity<'a> {
     fn by_name(&self, file: &FileDescription, level: usize) -> Option<Match> {
         let name = String::from_utf8_lossy(&file.name);
         let name: Vec<String> = parts(&name).map(str::to_owned).collect();
-        // Names are relative to the directory of the PAR2 files or to one above it. A name for the archive must
-        // therefore have at least `level` directories before its file name.
+        // Names are relative to the directory of the PAR2 files or to one above it. If those files are two levels above
+        // the archive, its name is therefore `a/b/ARCHIVE` or longer, and a plain `ARCHIVE` is another file.
         if name.len() > level && self.path.ends_with(&name) {
             return Some(Match::Path);
         }

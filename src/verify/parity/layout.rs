@@ -1,4 +1,7 @@
 //! Chooses the blocks and the file names of the PAR2 files of an archive.
+//!
+//! PAR2 splits a file into blocks of equal size, and computes *recovery blocks* from them. Each recovery block can
+//! replace any one damaged block.
 
 use std::fmt;
 use std::str::FromStr;

@@ -2,10 +2,13 @@
 //!
 //! Each block is first expected at its original offset. If bytes were lost or inserted, later blocks have moved, so the
 //! remaining parts of the file are then searched byte by byte with a rolling CRC.
+//!
+//! The PAR2 files give the MD5 and the CRC-32 of each block of the original file. The CRC finds candidates quickly, and
+//! the MD5 confirms them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use flate2::Crc;
 use md5::{Digest as _, Md5};
@@ -135,14 +138,35 @@ impl BlockMatcher<'_> {
 struct MovedBlockSearch<'a> {
     blocks: &'a BlockMatcher<'a>,
     rolling: RollingCrc,
+    /// The location of each block that has been found, by its MD5.
     found: BTreeMap<Hash, BlockLocation>,
-    /// The CRC, MD5 and index of each block that has not been found yet. Of equal blocks, only the first is listed.
-    wanted: BTreeSet<(u32, Hash, usize)>,
+    /// The blocks that have not been found yet. Of equal blocks, only the first is listed.
+    wanted: BTreeSet<WantedBlock>,
     /// The number of wanted blocks for each value of [`filter_index`].
     filter: Vec<u16>,
     /// How many more false matches the search tolerates before it gives up. In a false match, the CRC agrees but the
     /// MD5 does not. Each costs hashing a block, and invalid PAR2 files could cause one at every offset.
     false_matches_left: usize,
+}
+
+/// A block that the search looks for. The blocks are sorted by CRC first, so that those with one CRC form a range.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct WantedBlock {
+    crc: u32,
+    md5: Hash,
+    index: usize,
+}
+
+impl WantedBlock {
+    /// Returns the range of all blocks with this CRC.
+    fn with_crc(crc: u32) -> RangeInclusive<Self> {
+        Self { crc, md5: [0; 16], index: 0 }..=Self { crc, md5: [0xff; 16], index: usize::MAX }
+    }
+
+    /// Returns the range of all blocks with these checksums.
+    fn with_checksums(crc: u32, md5: Hash) -> RangeInclusive<Self> {
+        Self { crc, md5, index: 0 }..=Self { crc, md5, index: usize::MAX }
+    }
 }
 
 impl<'a> MovedBlockSearch<'a> {
@@ -159,7 +183,7 @@ impl<'a> MovedBlockSearch<'a> {
         let mut seen = BTreeSet::new();
         for (index, (block, _)) in located_blocks().enumerate() {
             if !search.found.contains_key(&block.md5) && seen.insert(block.md5) {
-                search.wanted.insert((block.crc, block.md5, index));
+                search.wanted.insert(WantedBlock { crc: block.crc, md5: block.md5, index });
                 search.filter[filter_index(block.crc)] += 1;
             }
         }
@@ -188,7 +212,7 @@ impl<'a> MovedBlockSearch<'a> {
     fn add(&mut self, index: usize, location: BlockLocation) {
         let block = self.blocks.original.blocks[index];
         self.found.entry(block.md5).or_insert(location);
-        let same = self.wanted.range((block.crc, block.md5, 0)..=(block.crc, block.md5, usize::MAX)).next().copied();
+        let same = self.wanted.range(WantedBlock::with_checksums(block.crc, block.md5)).next().copied();
         if let Some(same) = same {
             self.wanted.remove(&same);
             self.filter[filter_index(block.crc)] -= 1;
@@ -198,7 +222,9 @@ impl<'a> MovedBlockSearch<'a> {
     /// Returns the index and location of the first wanted block that begins at one of these offsets.
     fn next_block(&mut self, offsets: Range<u64>) -> io::Result<Option<(usize, BlockLocation)>> {
         let BlockMatcher { file, block_bytes, .. } = *self.blocks;
-        if offsets.is_empty() || self.wanted.is_empty() || self.false_matches_left == 0 {
+        let has_given_up = self.false_matches_left == 0;
+        let is_finished = offsets.is_empty() || self.wanted.is_empty();
+        if is_finished || has_given_up {
             return Ok(None);
         }
 
@@ -221,7 +247,7 @@ impl<'a> MovedBlockSearch<'a> {
             for ((leaving, entering), offset) in leaving.iter().zip(&entering).zip(start..) {
                 // The filter rejects most offsets cheaply. At the others, each wanted block with this CRC is tried.
                 if self.filter[filter_index(crc)] > 0 {
-                    for (.., index) in self.wanted.range((crc, [0; 16], 0)..=(crc, [0xff; 16], usize::MAX)) {
+                    for WantedBlock { index, .. } in self.wanted.range(WantedBlock::with_crc(crc)) {
                         match self.blocks.at(*index, offset)? {
                             Some(location) => return Ok(Some((*index, location))),
                             None => self.false_matches_left -= 1,

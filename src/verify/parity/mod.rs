@@ -163,7 +163,8 @@ impl Parity {
     /// Like [`Self::for_archive`], but caches directory listings in `directories`, which many archives can share.
     pub(crate) fn search(archive: &ArchivePath, directories: &FolderChecksums) -> Result<Option<Self>, ParityError> {
         let mut sets = find::sets(archive, directories)?;
-        // A weak match is only accepted if the archive contains at least one block of the file in the set.
+        // A match is *weak* if neither the name nor the content shows clearly that a set covers the archive. Such a set
+        // is only kept if the archive contains at least one of its blocks.
         sets.retain(|found| {
             let blocks = || locate::blocks(&*archive.read_at()?, found.archive(), found.set.block_bytes);
             let shares_a_block = || blocks().is_ok_and(|locations| locations.iter().any(Option::is_some));
@@ -255,6 +256,7 @@ impl Parity {
         let surveys = self.sets.iter().map(|found| self.survey(found, damaged)).collect::<Result<Vec<_>, _>>()?;
         let best = surveys.into_iter().min_by_key(|SetSurvey { assessment, .. }| {
             let shares_no_block = assessment.damaged_blocks == assessment.blocks;
+            // The smallest key wins, and `false` is smaller than `true`.
             (!assessment.is_intact, shares_no_block, assessment.lacking_blocks())
         });
         let best = best.ok_or_else(|| ParityError::read(&self.archive)(io::ErrorKind::NotFound.into()))?;

@@ -95,6 +95,7 @@ pub(super) fn scan(
             position = end;
             continue;
         }
+        // Too many damaged packets have been hashed already. See `MAX_REREADS`.
         if length > reread_bytes_left {
             continue;
         }
@@ -134,7 +135,8 @@ impl Window<'_> {
     fn rest(&mut self, offset: u64, wanted: u64) -> io::Result<&[u8]> {
         let left = self.file.size().saturating_sub(offset);
         let end = self.start.saturating_add(to_u64(self.bytes.len()));
-        if offset < self.start || offset.saturating_add(wanted.min(left)) > end {
+        let is_cached = offset >= self.start && offset.saturating_add(wanted.min(left)) <= end;
+        if !is_cached {
             self.bytes.resize(to_usize(wanted.max(SEARCH_BYTES).min(left)), 0);
             self.start = offset;
             self.file.read_padded(offset, u64::MAX, &mut self.bytes)?;
@@ -155,6 +157,7 @@ impl Window<'_> {
             }
             match memchr::memmem::find(rest, MAGIC) {
                 Some(found) => return Ok(Some(offset.saturating_add(to_u64(found)))),
+                // The next search overlaps this one, because the magic may span the end of the cached bytes.
                 None => offset = offset.saturating_add(to_u64(rest.len().saturating_sub(MAGIC.len()))),
             }
         }

@@ -2,6 +2,9 @@
 //!
 //! The intact blocks are copied, the lost ones are computed, and the result is checked against its MD5. To limit
 //! memory, the computation works on one *stripe* at a time, which is the same byte range of every block.
+//!
+//! A *recovery block* is a sum of all blocks, each multiplied by a factor, in the finite field GF(2¹⁶). The *exponent*
+//! of the recovery block determines those factors. A *volume* is one of the PAR2 files.
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 

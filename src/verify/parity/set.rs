@@ -35,7 +35,7 @@ pub(super) struct RecoverySet {
     pub(super) block_bytes: u64,
     /// The files, in the order in which their blocks are numbered.
     pub(super) files: Vec<CoveredFile>,
-    /// The recovery blocks, by their exponents.
+    /// The recovery blocks, by their *exponents*. An exponent is the number that identifies a recovery block.
     pub(super) recovery: BTreeMap<u32, RecoveryBlock>,
 }
 
@@ -156,7 +156,8 @@ impl SetPackets {
     pub(super) fn assemble(mut self, max_block_bytes: u64) -> Result<RecoverySet, String> {
         let main = self.main.ok_or("no main packet is intact")?;
         let block_bytes = le_u64(&main, 0);
-        if block_bytes == 0 || !block_bytes.is_multiple_of(4) || block_bytes > max_block_bytes {
+        let is_valid_block_size = (1..=max_block_bytes).contains(&block_bytes) && block_bytes.is_multiple_of(4);
+        if !is_valid_block_size {
             return Err(format!("invalid block size {block_bytes}"));
         }
         let ids: Vec<Hash> = file_ids(&main).collect();

@@ -128,7 +128,7 @@ impl Writer<'_> {
         for offset in (0..block_bytes).step_by(self.stripe_bytes) {
             let encoder = match first_encoder.take() {
                 Some(encoder) => encoder,
-                None => self.stripe(offset)?,
+                None => self.encode_stripe(offset)?,
             };
             let stripe = encoder.finish()?;
             packets.par_iter_mut().zip(&stripe).for_each(|(packet, data)| packet.md5.update(data));
@@ -222,7 +222,7 @@ impl Writer<'_> {
     }
 
     /// Reads the stripe at `offset` of every block into a new encoder.
-    fn stripe(&mut self, offset: u64) -> io::Result<StripeEncoder> {
+    fn encode_stripe(&mut self, offset: u64) -> io::Result<StripeEncoder> {
         let ParityLayout { bytes, block_bytes, blocks, .. } = *self.layout;
         let width = to_usize(block_bytes - offset).min(self.stripe_bytes);
         let mut encoder = StripeEncoder::new(self.layout, width)?;

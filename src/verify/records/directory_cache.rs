@@ -1,7 +1,8 @@
 //! Caches checksum lists such as `SHA256SUMS`, which cover all archives in a directory.
 //!
 //! A list is read once for all archives, and again when it changes. The names of the checksum files in a directory are
-//! cached in the same way.
+//! cached in the same way. That is only needed for *unusual names*, such as `hashes.txt`, because the usual ones
+//! (`NAME.sha256` and `SHA256SUMS`) can be tried without listing the directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -38,6 +39,17 @@ struct DirectoryNames {
     modified: Option<SystemTime>,
     read: Instant,
     names: UnusualNames,
+}
+
+impl DirectoryNames {
+    /// Whether the names are still valid for a directory that now has the time `modified`. Without such a time, they
+    /// expire after [`MAX_AGE`].
+    fn is_current(&self, modified: Option<SystemTime>) -> bool {
+        match modified {
+            Some(_) => self.modified == modified,
+            None => self.modified.is_none() && self.read.elapsed() < MAX_AGE,
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -107,8 +119,7 @@ impl FolderChecksums {
         let mut last = self.names.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = last.as_ref()
             && known.directory == directory
-            && known.modified == modified
-            && (modified.is_some() || known.read.elapsed() < MAX_AGE)
+            && known.is_current(modified)
         {
             return known.names.for_archive(name);
         }

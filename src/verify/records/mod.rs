@@ -1,6 +1,8 @@
 //! Reads the sidecar files that record the digest of an archive: its receipt, checksum files and detached signatures.
 //!
 //! Each such file becomes a [`Record`]. The archive is compared with its records while it is read.
+//!
+//! A *sidecar file* is a separate file next to the archive. A *receipt* is the one that `veritar backup` writes.
 
 mod directory_cache;
 mod names;
@@ -36,6 +38,7 @@ pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> impl Ite
     let files = possible_records(archive, Some(lists))
         .into_iter()
         .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Directory));
+    // SQLite keeps changes to a database in files with these suffixes.
     let logs: Vec<_> = ["-wal", "-journal"].into_iter().filter_map(|suffix| archive.with_suffix(suffix)).collect();
     files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs)
 }
@@ -72,8 +75,10 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
     // The path of a made-up file `x` serves as a key for its directory.
     let directory = |path: &ArchivePath| path.with_file_name("x");
     let is_par2 = |path: &ArchivePath| path.file_name().and_then(par2_base).is_some();
-    let archives: BTreeSet<&ArchivePath> =
-        paths.iter().filter(|path| paths.len() > 1 && !is_record(path) && !is_par2(path)).collect();
+    let is_archive = |path: &ArchivePath| !is_record(path) && !is_par2(path);
+    // A single path is always kept, so it need not be examined.
+    let has_several_paths = paths.len() > 1;
+    let archives: BTreeSet<&ArchivePath> = paths.iter().filter(|path| has_several_paths && is_archive(path)).collect();
     let directories: BTreeSet<Option<ArchivePath>> = archives.iter().map(|archive| directory(archive)).collect();
 
     paths.iter().filter(move |path| match path.file_name().and_then(classify_name) {

@@ -1,6 +1,9 @@
 //! Caches the names of the PAR2 files in a directory.
 //!
 //! A directory is listed once for all damaged archives in it, and again when it changes.
+//!
+//! PAR2 files hold recovery data for other files, which they are said to *cover*. PAR2 files with the same base name,
+//! such as `BASE.par2` and `BASE.vol0+1.par2`, form a *group*.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -32,6 +35,7 @@ pub(crate) struct Par2Files {
 pub(crate) enum CoveredProperty {
     FileName(Vec<u8>),
     Size(u64),
+    /// The MD5 of the first 16 KiB of the file.
     HeadMd5([u8; 16]),
     /// The file is not in the directory.
     Missing,
@@ -78,7 +82,8 @@ impl Par2Directories {
         let mut directories = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = directories.iter().position(|known| known.name == name).map(|index| directories.remove(index));
         let is_current = |known: &ListedDirectory| {
-            known.modified == modified && (modified.is_some() || known.listed.elapsed() < MAX_AGE)
+            let has_expired = modified.is_none() && known.listed.elapsed() >= MAX_AGE;
+            known.modified == modified && !has_expired
         };
         let directory = match known.filter(is_current) {
             Some(directory) => directory,

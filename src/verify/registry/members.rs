@@ -1,6 +1,8 @@
 //! Recognises the blobs of a registry, and the database rows about them, among the members of an archive.
 //!
 //! A backup of the metadata stores each row as a JSON file in `rethink/TABLE/`.
+//!
+//! A *blob* is a layer, configuration or manifest of a container image.
 
 use serde_json::Value;
 use veritar_core::{Entry, EntryKind, Limits, from_hex, normalized};

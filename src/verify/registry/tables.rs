@@ -6,6 +6,8 @@
 //! ```
 //! Rows of deleted tags and manifests may remain until the next garbage collection, which also deletes manifests that
 //! have no tag.
+//!
+//! A *blob* is a stored file: a layer, a configuration or a manifest. A *manifest* lists the blobs of one image.
 
 use std::collections::{HashMap, HashSet};
 
@@ -86,6 +88,7 @@ impl ImageTables {
             Table::Tags if is_deleted(row) => {}
             Table::Tags => {
                 let (name, manifest) = (escaped_short(row["pk"].as_str()?.as_bytes()), row["digestPK"].as_str()?);
+                // The numbers that are added to `items` estimate the memory for a row, in units of 50 bytes.
                 self.items += 2 + name.len() / 50;
                 self.tags.push(Tag { name, pushed: parse_time(&row["updatedAt"]), manifest: manifest_key(manifest) });
             }

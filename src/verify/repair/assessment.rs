@@ -2,6 +2,9 @@
 //!
 //! The archive is walked twice. The first walk collects the checksum lists among its members, and the second records
 //! the facts about each member. A *gap* is a position at which bytes or members may have been lost.
+//!
+//! Each member gets a [`Condition`]. From best to worst, it is *proved* by a checksum, *unproved*, *suspect* or
+//! *damaged*. A *record* is a group of 20 blocks, which is the unit in which tar programs write.
 
 use std::collections::BTreeSet;
 
@@ -86,6 +89,7 @@ pub fn assess_members(
     let lists_in_archive = lists.map(|lists| lists.found).unwrap_or_default();
     let was_salvaged = has_finding(&outcome, &[&code::SALVAGE_UNPROVED]);
     if was_salvaged {
+        // An earlier repair has put new checksums around members that may be wrong, so those checksums prove nothing.
         proof.clear_proved();
     }
 
@@ -133,12 +137,11 @@ pub fn assess_members(
     // A list inside the archive can name files that were never packed, so only the user's lists are used here.
     let missing = missing_members(expected, &members);
     let has_errors = has_errors(&outcome, &summary);
-    let is_damaged = archive.is_damaged()
-        || has_errors
+    let differs_from_lists = !missing.is_empty() || members.iter().any(contradicts_list);
+    let has_damaged_structure = has_errors
         || has_moved_bytes(&outcome, &members)
-        || !missing.is_empty()
-        || members.iter().any(contradicts_list)
         || outcome.all_findings().any(|finding| may_hide_members(finding, input));
+    let is_damaged = archive.is_damaged() || has_damaged_structure || differs_from_lists;
 
     let mut assessment = SalvageAssessment {
         members,
@@ -188,14 +191,12 @@ fn contradicts_list(member: &AssessedMember) -> bool {
 
 /// Decides the certainty for an archive that was read without errors.
 fn certainty(assessment: &SalvageAssessment, archive: &SalvagedArchive) -> Certainty {
-    let is_complete = !assessment.has_gap_at_end
-        && !assessment.was_salvaged
-        && assessment.missing.is_empty()
-        && !assessment.members.is_empty()
-        && assessment
-            .members
-            .iter()
-            .all(|member| member.condition == Condition::Proved && !member.facts.has_gap_before);
+    let members = &assessment.members;
+    let has_gap = assessment.has_gap_at_end || members.iter().any(|member| member.facts.has_gap_before);
+    // An earlier repair may have lost members without leaving a gap.
+    let may_lack_members = has_gap || assessment.was_salvaged || !assessment.missing.is_empty();
+    let are_all_proved = !members.is_empty() && members.iter().all(|member| member.condition == Condition::Proved);
+    let is_complete = are_all_proved && !may_lack_members;
     let is_every_byte_checked =
         archive.decoding <= Decoding::Complete && archive.undone.iter().all(|undone| undone.is_certain);
     match (is_complete, is_every_byte_checked) {

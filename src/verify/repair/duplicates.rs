@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use veritar_core::{Condition, EntryKind, normalized, parent_path, to_usize};
+use veritar_core::{Condition, EntryKind, Timestamp, normalized, parent_path, to_usize};
 
 use super::assessment::AssessedMember;
 use super::survey::{Follower, ListComparison, MemberFacts};
@@ -58,6 +58,20 @@ pub(super) fn resolve_duplicates(members: &mut [AssessedMember], input: &[u8]) {
     }
 }
 
+/// The key that sorts the copies of one path, with the best one first. The fields are compared from first to last, and
+/// `false` sorts before `true`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// A directory always wins, because other members are inside it.
+    is_not_directory: bool,
+    /// A hard link whose target is missing has no content, and therefore no `condition` or time below.
+    lacks_link_target: bool,
+    condition: Option<Condition>,
+    is_truncated: bool,
+    newest_first: Option<Reverse<Timestamp>>,
+    last_first: Reverse<usize>,
+}
+
 struct Duplicates<'a> {
     /// For each member, the index of the member that holds its content. This is the member itself, or the target of a
     /// hard link. It is `None` if that target is missing.
@@ -79,10 +93,12 @@ impl Duplicates<'_> {
             // If an end marker lies between the copies, they come from two concatenated archives instead.
             let are_in_same_archive =
                 || members[pair[0]..pair[1]].iter().all(|member| member.facts.follower != Follower::Zeros);
+            // A smaller `Condition` is a better one.
+            let is_later_as_good = later.facts.is_complete && later.condition <= earlier.condition;
+            let is_earlier_confirmed = earlier.facts.comparison == ListComparison::Match;
+            let may_earlier_be_wrong = is_later_as_good && !is_earlier_confirmed;
             let is_repeated = earlier_header == later_header
-                && later.facts.is_complete
-                && earlier.facts.comparison != ListComparison::Match
-                && later.condition <= earlier.condition
+                && may_earlier_be_wrong
                 && !self.is_same_content(&earlier.facts, &later.facts)
                 && are_in_same_archive();
             if is_repeated {
@@ -100,15 +116,16 @@ impl Duplicates<'_> {
         indices: &[usize],
         taken: &mut BTreeSet<Vec<u8>>,
     ) {
-        // The copy with the lowest rank is the best. A directory always wins, because other members are inside it. A
-        // hard link without its target always loses. Otherwise the copies are ranked by condition, completeness and
-        // age, and the last copy wins a tie.
         let rank = |index: &usize| {
             let source = self.sources[*index].map(|source| &members[source]);
-            let quality =
-                source.map(|source| (source.condition, !source.facts.is_complete, Reverse(source.facts.mtime)));
-            let is_directory = members[*index].facts.kind == EntryKind::Directory;
-            (!is_directory, source.is_none(), quality, Reverse(*index))
+            Rank {
+                is_not_directory: members[*index].facts.kind != EntryKind::Directory,
+                lacks_link_target: source.is_none(),
+                condition: source.map(|source| source.condition),
+                is_truncated: source.is_some_and(|source| !source.facts.is_complete),
+                newest_first: source.map(|source| Reverse(source.facts.mtime)),
+                last_first: Reverse(*index),
+            }
         };
         let Some(best) = indices.iter().copied().min_by_key(rank) else { return };
         let Some(best_source) = self.sources[best].map(|source| members[source].clone()) else { return };
@@ -117,6 +134,7 @@ impl Duplicates<'_> {
         for index in indices.iter().copied().filter(|index| *index != best) {
             let source = self.sources[index].map(|source| &members[source]);
             if source.is_some_and(|source| self.is_same_content(&source.facts, &best_source.facts)) {
+                // An identical copy keeps its name, and the evidence for the best copy also applies to it.
                 members[index].condition = members[best].condition;
                 continue;
             }
@@ -144,7 +162,8 @@ impl Duplicates<'_> {
         }
     }
 
-    /// Returns a range of the archive. Members in a compressed part have no bytes that can be compared.
+    /// Returns a range of the archive. Returns `None` for a member in a compressed part of an initramfs (a Linux boot
+    /// image), because the offsets of such a member do not refer to `input`.
     fn bytes(&self, member: &MemberFacts, range: &Range<u64>) -> Option<&[u8]> {
         if member.is_in_compressed_part {
             return None;

@@ -7,6 +7,10 @@
 //! A matching checksum of a layer does not rule out damage that happened before the archive was compressed, so the
 //! other two kinds can overrule it. A [`Condition`] is greater the worse it is, so `max` picks the worse of two
 //! conditions.
+//!
+//! A *gap* is a position at which bytes are missing. An *extension header* precedes the main header of a member and
+//! holds what does not fit into it, such as a long name. An *initramfs* is a Linux boot image, which consists of
+//! several cpio archives that may each be compressed.
 
 use veritar_archive::tar::BLOCK_BYTES;
 use veritar_core::{Condition, to_u64, to_usize};
@@ -57,7 +61,8 @@ impl ArchiveEvidence<'_> {
             |member: &&MemberFacts| member.has_data_in_padding && member.follower != Follower::OtherBytes;
         let with_leftovers = self.members.iter().filter(has_leftovers).count();
         let with_content = self.members.iter().filter(|member| !member.content.is_empty()).count();
-        with_leftovers < 2 || with_leftovers * 2 <= with_content
+        let is_habit_of_writer = with_leftovers >= 2 && with_leftovers * 2 > with_content;
+        !is_habit_of_writer
     }
 
     /// Returns the condition of a member according to the layers around the archive.
@@ -114,6 +119,8 @@ impl ArchiveEvidence<'_> {
         let next_start = next.map_or(to_u64(self.input.len()), |next| next.start);
         let is_aligned = next_start.wrapping_sub(member.start).is_multiple_of(BLOCK);
         let has_padding = !member.content.end.wrapping_sub(member.start).is_multiple_of(BLOCK);
+        // If the data stops exactly where the zero padding begins, the content has probably not moved.
+        let ends_where_expected = has_padding && !ends_with_zero;
         match member.follower {
             Follower::Nothing | Follower::Header => Condition::Proved,
             // Nothing suggests that the zeros have replaced the end of the content.
@@ -123,7 +130,7 @@ impl ArchiveEvidence<'_> {
             Follower::Zeros if next.is_some() && is_end_of_record(member, next_start) => Condition::Proved,
             Follower::Zeros => Condition::Suspect,
             // Only the next header seems to be damaged.
-            Follower::OtherBytes if self.is_tar && is_aligned && has_padding && !ends_with_zero => Condition::Unproved,
+            Follower::OtherBytes if self.is_tar && is_aligned && ends_where_expected => Condition::Unproved,
             Follower::OtherBytes => Condition::Suspect,
         }
     }
@@ -140,7 +147,8 @@ impl ArchiveEvidence<'_> {
         let next_header_end = (end + padding + BLOCK).min(to_u64(self.input.len()));
         let after = self.proof.condition(&(end..next_header_end));
         let is_lost = after == Condition::Damaged || self.proof.has_gap(&(end..end + 1));
-        is_lost || (by_layers == Condition::Proved && after != Condition::Proved)
+        let proof_ends_with_member = by_layers == Condition::Proved && after != Condition::Proved;
+        is_lost || proof_ends_with_member
     }
 
     /// Returns for each member whether it may really belong to a nested tar.
@@ -159,11 +167,8 @@ impl ArchiveEvidence<'_> {
             let is_real_end = index + 1 == self.members.len() && self.has_regular_end;
             let after = member.content.end..member.content.end + 2 * BLOCK;
             let is_marker = member.follower == Follower::Zeros && self.proof.condition(&after) != Condition::Damaged;
-            if is_marker
-                && !is_real_end
-                && self.is_tar
-                && let Some(first) = first_after_gap.take()
-            {
+            let may_end_nested_tar = self.is_tar && is_marker && !is_real_end;
+            if may_end_nested_tar && let Some(first) = first_after_gap.take() {
                 is_nested[first..=index].fill(true);
             }
         }
@@ -182,7 +187,9 @@ fn is_end_of_record(member: &MemberFacts, next_start: u64) -> bool {
 fn may_have_lost_name(member: &MemberFacts) -> bool {
     let is_shortened = member.path.len().max(member.link.len()) >= FULL_NAME_BYTES;
     let is_sparse = memchr::memmem::find(&member.path, b"GNUSparseFile.").is_some();
-    member.has_gap_before && member.header.start == member.start && (is_shortened || is_sparse)
+    let needs_extension_header = is_shortened || is_sparse;
+    let has_extension_header = member.header.start != member.start;
+    member.has_gap_before && needs_extension_header && !has_extension_header
 }
 
 /// Combines the `condition` of a member with the result of comparing it with a list.

@@ -34,7 +34,7 @@ pub(super) struct Expected {
     pub(super) link: Vec<u8>,
     /// The modification time in seconds since 1970, if the list states it.
     pub(super) mtime: Option<i64>,
-    /// The condition of the list itself, which may be a member of the damaged archive.
+    /// Says how far the list itself can be trusted. A list that is a member of the archive may also be damaged.
     pub(super) list_condition: Condition,
 }
 
@@ -144,8 +144,10 @@ impl Sink for ListCollector<'_> {
         let path = normalized(entry.path);
         let directory = parent_path(&path);
         let name = String::from_utf8_lossy(&path[directory.len()..]).to_ascii_lowercase();
-        let is_list = ["sum", "md5", "sha1", "sha256", "sha512"].iter().any(|word| name.contains(word));
-        if !is_list || !entry.kind.is_file() || self.bytes.saturating_add(entry.size) > MAX_LISTS_BYTES {
+        let is_named_like_list = ["sum", "md5", "sha1", "sha256", "sha512"].iter().any(|word| name.contains(word));
+        let is_list = is_named_like_list && entry.kind.is_file();
+        let exceeds_limit = self.bytes.saturating_add(entry.size) > MAX_LISTS_BYTES;
+        if !is_list || exceeds_limit {
             return MemberAction::Skip;
         }
         self.bytes += entry.size;

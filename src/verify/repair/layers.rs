@@ -19,6 +19,7 @@ pub(super) enum NewLayer {
     Encrypted {
         key: Box<MessageKey>,
         old: Bytes,
+        /// Whether the content is compressed inside the message, as gpg does by default.
         compress: bool,
     },
 }

@@ -224,6 +224,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         if let Some(repaired) = self.use_parity(&check)? {
             return Ok(repaired);
         }
+        // If a limit is the only error, the archive may well be intact, and there is nothing to repair yet.
         if !self.has_changed
             && let Some(limit) = check.only_limit()
         {

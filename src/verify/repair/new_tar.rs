@@ -2,6 +2,10 @@
 //!
 //! Members of a tar are copied with their headers. A member gets a new header if it is truncated, is renamed, or comes
 //! from a cpio archive.
+//!
+//! The walk reports each range of the damaged archive as a *segment*, such as a header or the content of a member. An
+//! *extension header* precedes the main header and holds what does not fit into it. A *global* pax header applies to
+//! all later members.
 
 use std::io::{self, Write};
 use std::ops::{ControlFlow, Range};
@@ -92,6 +96,7 @@ pub fn write_salvaged_tar(
     };
     let is_unproved = assessment.is_damaged && assessment.certainty != Certainty::Proved;
     if assessment.was_salvaged || is_unproved {
+        // The new tar will look intact. This mark, a global header, tells later verifications that it is not proved.
         let mut mark = Vec::new();
         write_salvage_mark("members may be wrong or missing", &mut mark);
         tar.write(&mark);
@@ -170,7 +175,7 @@ struct OpenMember {
 }
 
 impl<'a> NewTar<'a> {
-    fn part(&self, range: &Range<u64>) -> &'a [u8] {
+    fn input_bytes(&self, range: &Range<u64>) -> &'a [u8] {
         self.input.get(range.start as usize..range.end as usize).unwrap_or_default()
     }
 
@@ -200,7 +205,7 @@ impl<'a> NewTar<'a> {
 
         self.write(&header);
         match member.copy.take().map(Scratch::into_bytes) {
-            None => self.write(self.part(&member.content)),
+            None => self.write(self.input_bytes(&member.content)),
             Some(Ok(copy)) => self.write(&copy),
             Some(Err(error)) => self.error = Some(error),
         }
@@ -210,7 +215,7 @@ impl<'a> NewTar<'a> {
 
 impl Sink for NewTar<'_> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        let is_tar = RawHeader::is_header(self.part(&(entry.offset..self.input.len() as u64)));
+        let is_tar = RawHeader::is_header(self.input_bytes(&(entry.offset..self.input.len() as u64)));
         let Entry { kind, size, mode, uid, gid, mtime, device, .. } = *entry;
         self.current = Some(OpenMember {
             entry: Entry { size, mode, uid, gid, mtime, device, ..Entry::new(b"", kind) },
@@ -247,7 +252,7 @@ impl Sink for NewTar<'_> {
         let range = segment.offset..segment.offset + segment.bytes;
         // Another segment has begun without an error being reported, so the global header is valid.
         if let Some(pending_global_header) = self.pending_global_header.take() {
-            self.write(self.part(&pending_global_header));
+            self.write(self.input_bytes(&pending_global_header));
         }
         match (segment.kind, &mut self.current) {
             (PAYLOAD, Some(member)) if !range.is_empty() => {
@@ -294,10 +299,12 @@ impl Sink for NewTar<'_> {
 
         let is_renamed = assessed.renaming.path.is_some() || assessed.renaming.link.is_some();
         let has_valid_headers = !std::mem::take(&mut self.has_invalid_header);
-        let can_copy = is_complete && has_valid_headers && !is_renamed && member.copy.is_none();
+        let is_from_tar = member.copy.is_none();
+        let are_headers_still_right = has_valid_headers && is_complete && !is_renamed;
+        let can_copy = is_from_tar && are_headers_still_right;
         let headers_start = self.headers_start.take();
         if can_copy && let Some(start) = headers_start {
-            self.write(self.part(&(start..member.content.end)));
+            self.write(self.input_bytes(&(start..member.content.end)));
         } else if !self.write_with_new_header(&mut member, assessed) {
             self.add_gap();
             return ControlFlow::Continue(());

@@ -2,6 +2,9 @@
 //!
 //! There are three methods: restoring the start of an encrypted archive from its receipt, undoing a conversion such as
 //! that of line endings, and flipping a single bit back.
+//!
+//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An OpenPGP message begins with its
+//! *session-key packets*, without which nothing can be decrypted.
 
 use std::io::{Cursor, Read, Write as _};
 
@@ -20,8 +23,9 @@ use crate::archive::Archive;
 use crate::records;
 use crate::salvaging::salvage_context;
 
-/// The maximum number of zeros that stand in for bytes lost from the start of an encrypted archive. A larger loss is
-/// reduced modulo this size instead of being capped, so that the cipher blocks stay aligned.
+/// Bytes that are lost from the start of an encrypted archive are replaced with zeros, fewer than this many. For a
+/// larger loss, the remainder modulo this size is used. That keeps the later cipher blocks aligned, because this size
+/// is a multiple of theirs.
 const MAX_LOST_START: u64 = 1 << 30;
 
 /// A file that lost its first bytes may begin with the end of the copy in its receipt. Such an overlap is only trusted
@@ -58,6 +62,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         }
 
         let lost = self.bytes_lost_at_start(&start);
+        // The recorded start replaces as much of the old start as the file still has.
         let replaced = to_usize(to_u64(start.len()).saturating_sub(lost)).min(self.file.len());
         let rest = self.file.slice(replaced..);
         if self.digest_match(start.chain(&*rest)) == DigestMatch::Same {
@@ -67,8 +72,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         // If text was prepended or the file was converted, the start is not lost. `undo` repairs those cases.
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let undone = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut Vec::new())?;
-        // The start is only replaced if undoing those changes neither makes the archive decryptable nor reveals the
-        // recorded start.
+        // The file still has its own start if it can be decrypted now, or if it now begins with the recorded start.
         let is_start_usable = message_key(&undone.bytes, &mut context)?.is_some() || undone.bytes.starts_with(&start);
         if !is_start_usable {
             let missing = lost.saturating_sub(to_u64(start.len()));
@@ -227,7 +231,10 @@ fn is_clean(check: &ArchiveCheck) -> bool {
     check.damage.is_empty() && check.unexplained_bytes().next().is_none() && !was_salvaged
 }
 
-/// Whether every member is inside a layer with a checksum. In an initramfs, plain parts come before the first layer.
+/// Whether a layer around the entire archive has a matching checksum.
+///
+/// Layers inside the archive do not count. They occur in an initramfs (a Linux boot image), where only some of the
+/// members may be compressed.
 fn is_covered_by_checksums(check: &ArchiveCheck) -> bool {
     let mut layers_around_archive = check.outcome.layers.iter().filter(|layer| layer.depth < check.outcome.depth);
     layers_around_archive.any(|layer| layer.integrity == Integrity::Verified)

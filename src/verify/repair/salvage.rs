@@ -29,8 +29,10 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 impl<F: NewFile> RepairJob<'_, F> {
     /// Salvages the archive, unless it turns out to be intact or to have no readable content.
     pub(super) fn salvage(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
-        let is_explained = check.is_readable() && check.unexplained_bytes().next().is_none();
-        if check.is_verified() && is_explained && self.request.expected.is_empty() {
+        let is_every_byte_valid = check.is_readable() && check.unexplained_bytes().next().is_none();
+        let seems_intact = check.is_verified() && is_every_byte_valid;
+        // If the user gave a listing, the members must still be compared with it, which only salvaging does.
+        if seems_intact && self.request.expected.is_empty() {
             // The line endings of a dump may have been converted before it was compressed, which no layer can detect.
             let has_content_errors = self.add_content_errors()?;
             let may_be_converted_dump = has_content_errors && check.is_single_file();
@@ -42,7 +44,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         (self.request.progress)("reading on after the damage");
         let options = ReadOptions { salvage: true, ..self.request.options.clone() };
         let reader = ArchiveReader::open(self.archive(&options), &options, self.secrets)?;
-        let is_open = reader.is_open();
+        let has_known_content = reader.is_open();
         let Some(mut archive) = reader.salvaged().cloned() else { return Ok(unopened_result(&reader.close()?.layers)) };
         let mut assessment = assess_members(&archive, &self.request.expected, &options)?;
         if let Some(limit) = assessment.limit {
@@ -58,7 +60,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         let has_unexplained_change = self.has_changed && !check.is_verified();
         let has_forbidden_tail = check.has_trailing_data() && !self.damage.is_empty();
         assessment.is_damaged |= has_unexplained_change || has_forbidden_tail || !check.is_readable();
-        if !assessment.is_damaged && is_open {
+        if !assessment.is_damaged && has_known_content {
             self.add_content_errors()?;
             if let Some(warning) = check.unexplained_bytes().next() {
                 self.notes.push(warning.message.clone());

@@ -1,4 +1,9 @@
 //! Walks a salvaged archive and records facts about each member. `assessment` draws the conclusions.
+//!
+//! The walk reports each range of the archive as a *segment*, such as a header. The [`Proof`] says which ranges the
+//! checksums of the layers confirm, and where there are *gaps*, at which bytes are missing. A *list* gives the digests
+//! that members should have. An *initramfs* is a Linux boot image, which consists of several cpio archives that may
+//! each be compressed.
 
 use std::ops::{ControlFlow, Range};
 
@@ -105,12 +110,12 @@ pub(super) fn is_trailing_text(finding: &Finding, input: &[u8]) -> bool {
 pub(super) struct Survey<'a> {
     input: &'a [u8],
     proof: &'a Proof,
-    /// The lists of digests, with the most trusted first.
+    /// The lists of digests: first the one from the user, which is more trusted, and then those in the archive.
     lists: [&'a ExpectedMembers; 2],
     pub(super) members: Vec<MemberFacts>,
     /// Whether members may be missing after the last one so far.
     has_gap: bool,
-    /// The offset up to which gaps in the layers have been recorded in the `has_gap_before` of some member.
+    /// The gaps before this offset have already been noted in [`MemberFacts::has_gap_before`].
     gaps_recorded_until: u64,
     is_in_compressed_part: bool,
     /// How many more bytes of holes may be hashed. This limits the time that huge sparse files can take.

@@ -31,8 +31,8 @@ const TRAILER_BYTES: usize = 256;
 /// Every encrypted message has random data within this many bytes of its start, even in ASCII armor.
 const MESSAGE_START_BYTES: usize = 128;
 
-/// Some headers of the damaged archive may belong to no member of the restored file. Searching the restored bytes for
-/// each of them would take too long, so only this many are taken from each end of that list.
+/// A header of the damaged archive that matches no member of the restored file is searched for in all restored bytes.
+/// That is slow, so it is only done for this many of the first such headers, and this many of the last.
 const MAX_SEARCHED_HEADERS: usize = 8;
 
 /// The number of messages in a file that are compared.
@@ -67,6 +67,7 @@ pub(super) struct VersionCheck<'a> {
 }
 
 impl VersionCheck<'_> {
+    /// Decides whether both files are the same backup. `secrets` are needed to read encrypted content.
     pub(super) fn compare(&self, secrets: &mut dyn SecretProvider) -> Version {
         let format = sniff(self.restored.get(..HEAD_BYTES).unwrap_or(self.restored));
         if format == Some(Format::OpenPgp) && message_starts(self.restored).next().is_some() {
@@ -97,12 +98,14 @@ impl VersionCheck<'_> {
 
         let by_members = self.compare_members(&damaged, &restored);
         let has_trailer = !damaged.archive.layers.is_empty() && !damaged.assessment.has_gap_at_end;
-        if matches!(by_members, Version::Same) && has_trailer && self.has_other_checksum() {
+        let has_other_trailer = || has_trailer && self.has_other_checksum();
+        if matches!(by_members, Version::Same) && has_other_trailer() {
             return Version::Unknown("the archive ends with another checksum than the file that they describe".into());
         }
         by_members
     }
 
+    /// Compares files that have no members, such as dumps. Only their bytes and modification times are evidence.
     fn compare_single_files(&self, has_same_trailer: bool) -> Version {
         let appended = self.damaged.strip_prefix(&**self.restored);
         if appended.is_some_and(|rest| sniff(rest.get(..HEAD_BYTES).unwrap_or(rest)).is_some()) {
@@ -166,11 +169,14 @@ impl VersionCheck<'_> {
             match known.get(damaged.bytes(header)) {
                 Some(same) => {
                     let differs = damaged.bytes(&member.facts.content) != restored.bytes(&same.facts.content);
+                    // If several members have the same header, `same` may be the wrong one to compare with.
                     let are_headers_unique = known.len() == restored.assessment.members.len();
-                    if differs && are_headers_unique && member.condition == Condition::Proved {
+                    let is_comparison_reliable = are_headers_unique && member.condition == Condition::Proved;
+                    if differs && is_comparison_reliable {
                         return new_member(member, "another version of");
                     }
                 }
+                // An unknown header only counts if the layers show no sign of damage in it.
                 None if damaged.archive.content.proof.condition(header) <= Condition::Unproved => unknown.push(member),
                 None => {}
             }
@@ -217,6 +223,7 @@ fn without_final_zeros(file: &[u8]) -> &[u8] {
     &file[..file.len() - zeros]
 }
 
+/// Returns the last bytes of `file` before any final zeros. In a compressed file, they include its checksum.
 fn trailer(file: &[u8]) -> &[u8] {
     let data = without_final_zeros(file);
     &data[data.len().saturating_sub(TRAILER_BYTES)..]

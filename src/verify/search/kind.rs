@@ -1,4 +1,7 @@
 //! Decides which files in a directory are backups.
+//!
+//! The *promise* of a file name is the content that the name suggests, such as an archive for `x.tar.gz`. A *layer* is
+//! one level of compression or encryption, and content inside a layer is called *wrapped*.
 
 use std::io;
 
@@ -103,9 +106,9 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
     let kind = classify(name, stack.layer.peek(HEAD_BYTES)?, ContentOrigin::Found);
     let role = role(kind, name);
 
-    // Content that looks empty may be hidden by damage, and a dump by an unknown program looks like a script. Such a
-    // file is therefore only classified as `Other` if its layers are intact. That also requires the file to end within
-    // the `WRAPPED_HEAD_BYTES` that were read.
+    // Two kinds of backups can be mistaken for `Other`: a damaged one from which nothing can be decoded, and a dump by
+    // an unknown program, which looks like a script. Such a file is therefore only skipped if its layers are intact.
+    // Only `WRAPPED_HEAD_BYTES` were read, so a larger file looks truncated here, and is not skipped either.
     let needs_intact_layers = kind == ContentKind::Empty || name.promise() == ExpectedContent::WrappedPossibleDump;
     if role == FileKind::Other && needs_intact_layers {
         let reports = stack.layer.close()?;

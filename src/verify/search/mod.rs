@@ -48,7 +48,7 @@ pub struct FoundArchives {
     own_rules: Vec<Arc<RuleSet>>,
     /// The device and inode numbers of the directories that were searched.
     visited_directories: BTreeSet<(u64, u64)>,
-    /// The objects that were read and are not archives. A later search need not read them again.
+    /// The objects in a store that were read and are not archives. A later search need not read them again.
     non_archives: BTreeSet<ArchivePath>,
 }
 
@@ -162,8 +162,8 @@ impl FoundArchives {
             Ok(opened) => {
                 self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(opened.info()))));
                 drop(opened);
-                // A store can have both an object and a directory with this name. That is only checked for a name
-                // without a dot.
+                // A store can have both an object and a directory with this name. The check costs a request, so it is
+                // skipped for a name with a dot, which is almost certainly a file.
                 if can_be_listed && !url.file_name().contains('.') {
                     self.add_store_directory(object, true);
                 }
@@ -221,8 +221,11 @@ impl FoundArchives {
     fn add_directory(&mut self, directory: &ArchivePath, below: &[u8], inherited: Position) -> bool {
         // A symbolic link to a parent directory would otherwise cause an endless loop.
         let metadata = directory.file().and_then(|directory| directory.metadata().ok());
-        if metadata.is_some_and(|metadata| !self.visited_directories.insert((metadata.dev(), metadata.ino()))) {
-            return false;
+        if let Some(metadata) = metadata {
+            let is_new = self.visited_directories.insert((metadata.dev(), metadata.ino()));
+            if !is_new {
+                return false;
+            }
         }
         let mut children = match directory.children() {
             Ok(children) => children,

@@ -22,9 +22,9 @@ pub use printed_name::NamePattern;
 #[derive(Debug)]
 pub struct MemberComparison {
     old: MemberTable,
-    /// The new members that have no equal old member at the same path.
+    /// The new members that were added or changed. Those that equal the old member at their path are not stored.
     new: MemberTable,
-    /// The state of each old member, by its index in `old`. Missing elements have the default state.
+    /// The state of each old member, by its index in `old`. Members beyond the end of this list are `Different`.
     states: Vec<MatchState>,
     ignored: Vec<Property>,
     max_bytes: u64,
@@ -146,7 +146,7 @@ impl MemberComparison {
         self.pair_moved_files(removed, added, &mut pairs);
 
         let mut differences = Differences { old: self.old, new: self.new, ignored: self.ignored, pairs, counts };
-        differences.keep(filter);
+        differences.retain_and_count(filter);
         differences
     }
 
@@ -294,7 +294,7 @@ impl Differences {
     }
 
     /// Sorts and counts the differences that match `filter`, and drops the others.
-    fn keep(&mut self, filter: &PathFilter) {
+    fn retain_and_count(&mut self, filter: &PathFilter) {
         let Self { old, new, pairs, counts, .. } = self;
         pairs.retain(|pair| {
             let paths = [pair.old.map(|index| old.path(index)), pair.new.map(|index| new.path(index))];

@@ -81,8 +81,8 @@ impl PathFilter {
         }
         let path = composed(path);
         let path = Candidate::from_bytes(&*path);
-        (self.only.set.is_empty() || self.only.set.is_match_candidate(&path))
-            && !self.excluded.set.is_match_candidate(&path)
+        let is_included = self.only.set.is_empty() || self.only.set.is_match_candidate(&path);
+        is_included && !self.excluded.set.is_match_candidate(&path)
     }
 }
 

@@ -8,8 +8,12 @@ use super::path_filter::{InvalidPattern, PathFilter};
 /// `BYTE_CHARACTERS + byte`, which is in a private use area of Unicode.
 const BYTE_CHARACTERS: u32 = 0x10_FF00;
 
-/// A pattern that is tried in three interpretations, because backslashes and brackets are ambiguous: with its escape
-/// sequences decoded, as a literal name, and as typed.
+/// A pattern that matches a path if any of its interpretations does. Backslashes and brackets are ambiguous, so there
+/// are up to three:
+///
+/// - The glob as it was typed.
+/// - The glob with the escape sequences of listings decoded, so that `\x41*` matches `Apple`.
+/// - The literal name, so that `a[1]` matches a file with brackets in its name.
 #[derive(Debug)]
 pub struct NamePattern {
     filters: Vec<PathFilter>,

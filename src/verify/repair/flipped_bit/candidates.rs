@@ -2,6 +2,8 @@
 //!
 //! After a flipped bit, a decoder reads wrong tokens until it happens to reach the start of a real token again. This
 //! file calls that point the *join*. Only the tokens before the join affect the length.
+//!
+//! A *token* is a literal byte or a copy of earlier output. A *piece* is a deflate block, or a part of a long one.
 
 use veritar_envelope::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateToken};
 
@@ -26,9 +28,14 @@ pub(super) struct Candidate {
     pub(super) after: u32,
 }
 
-/// The index of the real token at a join, and the number of bytes that the decoder writes before it gets there. It is
-/// `None` if the decoder never reaches a real token.
-type Join = Option<(u32, u32)>;
+/// The point at which a decoder reaches the start of a real token.
+#[derive(Clone, Copy)]
+struct Join {
+    /// The index of that token.
+    token: u32,
+    /// The number of bytes that the decoder writes before it gets there.
+    bytes: u32,
+}
 
 /// Returns the bits that make the output of `tokens` longer by `shift` bytes, sorted by [`Candidate::after`].
 pub(super) fn candidates(
@@ -41,19 +48,19 @@ pub(super) fn candidates(
     let (start, end) = (tokens[0].bit, tokens[tokens.len() - 1].bit);
 
     // Decodes one token at `bits`, and looks up the join for the position after that token.
-    let join = |mut bits: DeflateBits<'_>, joins: &[Join]| {
+    let join = |mut bits: DeflateBits<'_>, joins: &[Option<Join>]| {
         let token = codes.token(&mut bits).filter(|token| *token != DeflateToken::End)?;
-        let join_after_token: Join = *joins.get(bits.position - start)?;
-        let (after, later_bytes) = join_after_token?;
-        let bytes = later_bytes + token.bytes() as u32;
-        (bytes as usize <= DEFLATE_WINDOW).then_some((after, bytes))
+        let later = joins.get(bits.position - start).copied().flatten()?;
+        let bytes = later.bytes + token.bytes() as u32;
+        (bytes as usize <= DEFLATE_WINDOW).then_some(Join { token: later.token, bytes })
     };
 
-    // `joins` has an element for each bit of the piece: the join for a decoder that begins at that bit. The start of a
-    // real token is its own join. The other elements are filled in from the end, because each depends on a later one.
-    let mut joins: Vec<Join> = vec![None; end - start + 1];
+    // `joins` has an element for each bit of the piece: the join for a decoder that begins at that bit, or `None` if
+    // it never reaches a real token. The start of a real token is its own join. The other elements are filled in from
+    // the end, because each depends on a later one.
+    let mut joins: Vec<Option<Join>> = vec![None; end - start + 1];
     for (index, located) in (0..).zip(tokens) {
-        joins[located.bit - start] = Some((index, 0));
+        joins[located.bit - start] = Some(Join { token: index, bytes: 0 });
     }
     if reach != Reach::OneToken {
         for bit in (start..end).rev() {
@@ -69,7 +76,7 @@ pub(super) fn candidates(
         let (token, next_token) = (&pair[0], &pair[1]);
         for bit in token.bit..next_token.bit {
             let mut bits = DeflateBits { input, position: token.bit, flipped: bit };
-            let Some((after, new_bytes)) = join(bits, &joins) else { continue };
+            let Some(Join { token: after, bytes: new_bytes }) = join(bits, &joins) else { continue };
             let joined_token = &tokens[after as usize];
             let old_bytes = joined_token.at - token.at;
             if new_bytes as isize - old_bytes as isize != shift {

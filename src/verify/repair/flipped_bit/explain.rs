@@ -11,6 +11,8 @@
 //! The *shift* is the number of bytes by which the length in the trailer exceeds the decoded length. The pass also
 //! tracks the CRC that the output would have if everything before the current token moved by the shift. Testing a bit
 //! then requires decoding only a few tokens, wherever the bit is.
+//!
+//! The terms *token*, *piece*, *segment* and *history* are explained in [`stream`](super::stream).
 
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -47,6 +49,14 @@ struct Weights {
     /// The weights of the output bytes, beginning with the byte at offset `start`.
     weights: Vec<u32>,
     start: usize,
+}
+
+/// A compressed piece whose bits are tested on another thread.
+struct PieceToTest<'a> {
+    piece: &'a Piece,
+    tokens: Vec<LocatedToken>,
+    /// The state of the pass at the end of the piece.
+    state: Weights,
 }
 
 /// Returns the number of bytes by which the correct output is longer than the decoded one, or `None` if a single bit
@@ -111,12 +121,12 @@ impl<'a> BackwardPass<'a> {
                     self.state.pass_token(&self.output, located);
                 }
                 if let Some(state) = saved_state {
-                    jobs.push((piece, tokens, state));
+                    jobs.push(PieceToTest { piece, tokens, state });
                 }
             }
         }
 
-        let results = jobs.into_par_iter().filter_map(|(piece, tokens, state)| {
+        let results = jobs.into_par_iter().filter_map(|PieceToTest { piece, tokens, state }| {
             let codes = self.stream.codes(piece)?;
             let candidates = candidates(input, &codes, &tokens, state.shift, reach);
             Some((candidates.len(), state.test(&self.output, input, &codes, &tokens, candidates)))

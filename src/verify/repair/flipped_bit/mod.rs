@@ -89,12 +89,12 @@ pub(super) fn find(file: &[u8], has_digest: Option<HasDigest<'_>>) -> io::Result
         }
 
         let tester = BitTester { file, start: member + header.unwrap_or(0), has_digest };
-        if let Break(found) = tester.header(member)? {
+        if let Break(found) = tester.search_header(member)? {
             return Ok(found);
         }
         let found = match &stream {
-            Some(stream @ Stream { end: Ok(trailer), .. }) => tester.decodable(stream, *trailer)?,
-            Some(stream @ Stream { end: Err(failed), .. }) => tester.undecodable(stream, *failed)?,
+            Some(stream @ Stream { end: Ok(trailer), .. }) => tester.search_decodable(stream, *trailer)?,
+            Some(stream @ Stream { end: Err(failed), .. }) => tester.search_undecodable(stream, *failed)?,
             None => Continue(()),
         };
         return Ok(found.break_value().unwrap_or(FlippedBit::NotFound));
@@ -131,7 +131,7 @@ impl BitTester<'_> {
     }
 
     /// Tries the bits that make the header at the byte offset `member` valid, or that change its length.
-    fn header(&self, member: usize) -> Decision {
+    fn search_header(&self, member: usize) -> Decision {
         let mut header = self.file[member..self.file.len().min(member + MAX_HEADER_BYTES)].to_vec();
         let length = gzip_header_bytes(&header);
         for bit in 0..header.len() * 8 {
@@ -153,7 +153,7 @@ impl BitTester<'_> {
     }
 
     /// Searches a stream whose decoding failed in the block that begins at the bit position `failed`.
-    fn undecodable(&self, stream: &Stream<'_>, failed: usize) -> Decision {
+    fn search_undecodable(&self, stream: &Stream<'_>, failed: usize) -> Decision {
         for bit in undecodable::candidates(stream, failed).filter(|bit| bit / 8 < self.file.len()).take(MAX_TRIALS) {
             if let Break(found) = self.confirm(bit, || Ok(self.repaired(bit)?.is_some()))? {
                 return Ok(Break(found));
@@ -163,7 +163,7 @@ impl BitTester<'_> {
     }
 
     /// Searches a stream that can be decoded to its end, but does not match its trailer.
-    fn decodable(&self, stream: &Stream<'_>, trailer: Trailer) -> Decision {
+    fn search_decodable(&self, stream: &Stream<'_>, trailer: Trailer) -> Decision {
         // If the trailer differs from the computed values in a single bit, the damage is in the trailer itself.
         let crc_difference = u64::from(trailer.crc ^ stream.crc(0));
         let length_difference = u64::from(trailer.length ^ stream.bytes as u32);
@@ -172,11 +172,15 @@ impl BitTester<'_> {
             return self.confirm(trailer.offset * 8 + trailer_difference.trailing_zeros() as usize, || Ok(true));
         }
 
+        // `shift` is the number of bytes by which the length in the trailer exceeds the decoded length.
+        let Some(shift) = explain::shift(stream, trailer) else { return Ok(Continue(())) };
+
         // In a large stream, too many bits match the CRC by chance. Without a digest, only oddities can then show
         // which bit is the right one.
-        let Some(shift) = explain::shift(stream, trailer) else { return Ok(Continue(())) };
         let bits: usize = stream.pieces.iter().map(|piece| piece.bits.len()).sum();
-        let needs_oddities = self.has_digest.is_none() && shift == 0 && bits as u64 > 2 * MAX_TESTS_BY_CRC_ALONE;
+        // If the length is wrong as well (`shift != 0`), that alone rules out most bits.
+        let has_too_many_candidates = shift == 0 && bits as u64 > 2 * MAX_TESTS_BY_CRC_ALONE;
+        let needs_oddities = has_too_many_candidates && self.has_digest.is_none();
 
         // A bit that removes oddities is confirmed. A bit that leaves their number unchanged remains possible.
         let mut possible = Vec::new();

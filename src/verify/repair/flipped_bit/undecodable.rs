@@ -27,12 +27,18 @@ const CODE_BITS: usize = 15;
 /// if those blocks cannot be decoded.
 type Rest = Option<(u64, Trailer)>;
 
-/// A range of bits within one block that may contain the flipped bit.
-struct SuspectRange {
+/// The position at which a block begins, in the input and in the output.
+#[derive(Clone, Copy)]
+struct BlockStart {
     /// The bit position of the header of the block.
     header: usize,
     /// The number of output bytes before the block.
     offset: u64,
+}
+
+/// A range of bits within one block that may contain the flipped bit.
+struct SuspectRange {
+    block: BlockStart,
     bits: Range<usize>,
 }
 
@@ -41,12 +47,13 @@ struct SuspectRange {
 /// `failed` is the bit position of the block in which decoding failed.
 pub(super) fn candidates<'a>(stream: &'a Stream<'_>, failed: usize) -> impl Iterator<Item = usize> + 'a {
     let ranges = suspect_ranges(stream, failed).into_iter();
-    let bits = ranges.flat_map(|SuspectRange { header, offset, bits }| bits.map(move |bit| (header, offset, bit)));
+    let bits = ranges.flat_map(|SuspectRange { block, bits }| bits.map(move |bit| (block, bit)));
 
     let mut known = HashMap::new();
-    bits.filter_map(move |(position, offset, flipped)| {
-        let (bytes, trailer) = measure_rest(DeflateBits { input: stream.input, position, flipped }, &mut known)?;
-        (trailer.length == (offset + bytes) as u32).then_some(flipped)
+    bits.filter_map(move |(block, flipped)| {
+        let from_block = DeflateBits { input: stream.input, position: block.header, flipped };
+        let (bytes, trailer) = measure_rest(from_block, &mut known)?;
+        (trailer.length == (block.offset + bytes) as u32).then_some(flipped)
     })
 }
 
@@ -55,18 +62,19 @@ fn suspect_ranges(stream: &Stream<'_>, failed: usize) -> Vec<SuspectRange> {
     let mut ranges = Vec::new();
     let is_header_invalid = stream.pieces.last().is_none_or(|last| last.header != failed);
     if is_header_invalid {
-        ranges.push(SuspectRange { header: failed, offset: stream.bytes, bits: failed..failed + HEADER_BITS });
+        let block = BlockStart { header: failed, offset: stream.bytes };
+        ranges.push(SuspectRange { block, bits: failed..failed + HEADER_BITS });
     }
 
     let blocks = stream.pieces.chunk_by(|piece, next| piece.header == next.header);
-    for block in blocks.rev().take(SUSPECT_BLOCKS) {
-        let first = &block[0];
-        let (header, offset) = (first.header, first.offset);
-        ranges.push(SuspectRange { header, offset, bits: header..first.bits.start });
+    for pieces in blocks.rev().take(SUSPECT_BLOCKS) {
+        let first = &pieces[0];
+        let block = BlockStart { header: first.header, offset: first.offset };
+        ranges.push(SuspectRange { block, bits: block.header..first.bits.start });
         if !first.is_stored {
-            let end = block[block.len() - 1].bits.end;
+            let end = pieces[pieces.len() - 1].bits.end;
             let start = end.saturating_sub(WRONG_BITS).max(first.bits.start);
-            ranges.push(SuspectRange { header, offset, bits: start..end + CODE_BITS });
+            ranges.push(SuspectRange { block, bits: start..end + CODE_BITS });
         }
     }
     ranges
