@@ -7,9 +7,6 @@
 
 #[path = "../data/archive.rs"]
 mod archive;
-#[expect(clippy::unwrap_used, dead_code, unreachable_pub, reason = "shared with the tests, which use the rest")]
-#[path = "../../tests/it/build/bbolt.rs"]
-mod bbolt;
 mod check;
 mod framing;
 mod rows;

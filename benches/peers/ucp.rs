@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 use sha2::{Digest as _, Sha256};
 
 use crate::archive::Seed;
-use crate::bbolt::{self, Element, PAGE, branch, bucket, freelist, inline_bucket, leaf, pair};
 use crate::wrap;
+use veritar_testkit::bbolt::{self, Element, PAGE, branch, bucket, freelist, inline_bucket, leaf, pair};
 
 /// The backup before it is encrypted.
 pub(crate) const PLAIN: &str = "ucp.tar";

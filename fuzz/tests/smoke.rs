@@ -2,9 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-#[path = "../../tests/it/build/bbolt.rs"]
-#[expect(dead_code, reason = "other tests use the rest")]
-mod bbolt;
+use veritar_testkit::bbolt;
 
 /// The files in a folder of the project.
 fn files(folder: &str) -> Vec<PathBuf> {

@@ -1,6 +1,7 @@
 //! The integration tests, with one directory for each crate except `core`, and one for the command line.
 //!
-//! `project` tests the documentation and packaging. `build` generates archives, and `support` has the shared helpers.
+//! `project` tests the documentation and packaging. `support` has the shared helpers, and the crate in
+//! `tests/testkit` generates archives.
 
 #![expect(
     clippy::unwrap_used,
@@ -14,7 +15,6 @@
 mod archive;
 mod audit;
 mod backup;
-mod build;
 mod cli;
 mod envelope;
 mod io;

@@ -5,11 +5,11 @@
 use veritar_core::Finding;
 use veritar_core::code::{self, Code, Severity};
 
-use crate::build::cases::with_checksum;
-use crate::build::depth::gnu_sparse;
-use crate::build::tarball::{GNU, Header, Tarball, USTAR, V7, octal, pax_records};
 use crate::support::rows::read;
 use crate::support::{pieces, whole};
+use veritar_testkit::cases::with_checksum;
+use veritar_testkit::depth::gnu_sparse;
+use veritar_testkit::tarball::{GNU, Header, Tarball, USTAR, V7, octal, pax_records};
 
 /// The warnings and errors, which must not depend on chunks.
 fn findings(bytes: &[u8]) -> Vec<Finding> {

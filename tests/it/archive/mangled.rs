@@ -6,10 +6,10 @@ use std::process::{Command, Stdio};
 
 use veritar_verify::{Outcome, Verdict};
 
-use crate::build::mangled::{crlf, frames, lines, random};
-use crate::build::tarball::Tarball;
-use crate::build::{gzip, products};
 use crate::support::{by_tier, corpus, pieces, program, verify_source, whole};
+use veritar_testkit::mangled::{crlf, frames, lines, random};
+use veritar_testkit::tarball::Tarball;
+use veritar_testkit::{gzip, products};
 
 /// The codes of the causes in `outcome`.
 fn causes(outcome: &Outcome) -> BTreeSet<&'static str> {
@@ -167,7 +167,7 @@ fn files_sent_by_curl_as_text_are_recognised() {
     let folder = tempfile::tempdir().unwrap();
     let tar = Tarball::default().file("random", &random(60_000, 5)).end();
     for (name, bytes) in
-        [("a.tar", &tar), ("a.tar.gz", &gzip(&tar)), ("a.tar.gpg", &crate::build::encrypt(&gzip(&tar)))]
+        [("a.tar", &tar), ("a.tar.gz", &gzip(&tar)), ("a.tar.gpg", &veritar_testkit::encrypt(&gzip(&tar)))]
     {
         let path = folder.path().join(name);
         std::fs::write(&path, bytes).unwrap();

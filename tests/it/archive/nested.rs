@@ -6,15 +6,15 @@ use veritar_core::code;
 use veritar_io::Source;
 use veritar_verify::{Archive, Digests, Outcome, Verdict, verify, verify_inside};
 
-use crate::build::extraction::{self, Spec};
-use crate::build::mangled::random;
-use crate::build::products::{self, databases, pack};
-use crate::build::tarball::Tarball;
-use crate::build::{encrypt, gzip};
 use crate::support::finding_codes;
 use crate::support::launch::veritar;
 use crate::support::members::add;
 use crate::support::{by_tier, options, pieces, program, secrets, whole};
+use veritar_testkit::extraction::{self, Spec};
+use veritar_testkit::mangled::random;
+use veritar_testkit::products::{self, databases, pack};
+use veritar_testkit::tarball::Tarball;
+use veritar_testkit::{encrypt, gzip};
 
 fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> Vec<Outcome> {
     let members: Vec<Vec<u8>> = members.iter().map(|member| member.as_bytes().to_vec()).collect();
@@ -25,9 +25,9 @@ fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> 
 /// A tar with `bytes` as its member `backup`, a small member before it, and one larger than any queue after it.
 fn archive_with(bytes: &[u8]) -> Vec<u8> {
     let tar = Tarball::default().file("readme", b"see backup\n");
-    let header = crate::build::tarball::Header {
+    let header = veritar_testkit::tarball::Header {
         name: b"./backup",
-        size: crate::build::tarball::octal(bytes.len() as u64),
+        size: veritar_testkit::tarball::octal(bytes.len() as u64),
         ..Default::default()
     };
     tar.header(&header).content(bytes).file("more", &random(300_000, 5)).end()

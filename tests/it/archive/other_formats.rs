@@ -38,7 +38,7 @@ fn other_formats_are_named() {
     let (input, directory) = (folder.path().join("in.tar"), folder.path().join("directory"));
     std::fs::create_dir(&directory).unwrap();
     std::fs::write(directory.join("notes"), "some text\n".repeat(1_000)).unwrap();
-    std::fs::write(&input, crate::build::products::pack(&crate::build::products::dtr())).unwrap();
+    std::fs::write(&input, veritar_testkit::products::pack(&veritar_testkit::products::dtr())).unwrap();
     let mut failures = Vec::new();
     for (index, (name, arguments, expected)) in WRITERS.iter().enumerate() {
         if !program("other_formats_are_named", name) {

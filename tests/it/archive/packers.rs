@@ -4,9 +4,9 @@ use veritar_core::code::Severity;
 use veritar_verify::{Outcome, Verdict};
 use zstd_safe::{CCtx, CParameter, compress_bound};
 
-use crate::build::gzip;
-use crate::build::products::{dtr, pack};
 use crate::support::{program, run_with_paths, verify_file, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{dtr, pack};
 
 /// Program and arguments. `OUT` stands for the file to write and `IN` for the tar; without `OUT`, the program writes to
 /// standard output.

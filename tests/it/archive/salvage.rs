@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::build::mangled::random;
-use crate::build::products::images::hex;
-use crate::build::tarball::Tarball;
 use crate::support::launch::{VERITAR, run, wrapper};
 use crate::support::{by_tier, program};
+use veritar_testkit::mangled::random;
+use veritar_testkit::products::images::hex;
+use veritar_testkit::tarball::Tarball;
 
 pub const MEMBERS: usize = 60;
 

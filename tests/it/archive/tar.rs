@@ -9,11 +9,11 @@ use veritar_archive::{MemberAction, Segment, Sink, WalkOptions, walk_tar};
 use veritar_core::{Depth, Entry, Finding, Limits, code};
 use veritar_io::{BufferedSource, ReaderStream, Source};
 
-use crate::build::depth::gnu_sparse;
-use crate::build::tarball::{GNU, Header, Tarball, V7, octal};
 use crate::support::digest::sha256;
 use crate::support::rows::read;
 use crate::support::{corpora, corpus, pieces, program, whole};
+use veritar_testkit::depth::gnu_sparse;
+use veritar_testkit::tarball::{GNU, Header, Tarball, V7, octal};
 
 /// Offset and length of each region with data in a sparse file.
 type Regions<'a> = &'a [(u64, usize)];

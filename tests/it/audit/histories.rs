@@ -8,10 +8,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::build::products::{self, swarm};
-use crate::build::{encrypt, gzip};
 use crate::support::by_tier;
 use crate::support::launch::veritar;
+use veritar_testkit::products::{self, swarm};
+use veritar_testkit::{encrypt, gzip};
 
 const HISTORIES: u64 = 20;
 /// After all backups whose clock was right, and in the time of the certificates.

@@ -12,9 +12,9 @@ use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::document::ArchiveRecord;
 use veritar_verify::{Archive, HashAlgorithms, Outcome, VerifyOptions, verify};
 
-use crate::build::products::images::{self, Blob, VOLUME, by_id, classic};
-use crate::build::products::{Member, TIME, dtr, pack};
 use crate::support::{options, pieces, whole};
+use veritar_testkit::products::images::{self, Blob, VOLUME, by_id, classic};
+use veritar_testkit::products::{Member, TIME, dtr, pack};
 
 const METADATA: &str = "dtr-2026-11-20T0100.tar";
 const IMAGES: &str = "images-2026-11-20T0200.tar";

@@ -11,10 +11,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
 
-use crate::build::products::{self, Member, dtr, images, swarm, ucp};
-use crate::build::{encrypt, gzip};
 use crate::support::launch::veritar;
 use crate::support::{corpus, root};
+use veritar_testkit::products::{self, Member, dtr, images, swarm, ucp};
+use veritar_testkit::{encrypt, gzip};
 
 /// The time of the Swarm backup in the corpus, 2026-11-20 11:03 UTC.
 const SWARM_TIME: u64 = 1_795_172_600;

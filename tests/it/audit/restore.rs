@@ -7,13 +7,13 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 
 use crate::backup::swarm_live::objects;
-use crate::build::openpgp::{Chunks, Message};
-use crate::build::products::{self, Member, images, successors, ucp};
 use crate::probe::{etcd_damage_live, etcd_snapshot, registry};
 use crate::support::engine::Engine;
 use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::ports::port;
 use crate::support::{corpus, executable, program, scratch};
+use veritar_testkit::openpgp::{Chunks, Message};
+use veritar_testkit::products::{self, Member, images, successors, ucp};
 
 pub const PASSPHRASE: &str = "seven brave otters";
 /// A client that keeps its arguments, its environment and its input instead of starting a product.

@@ -59,7 +59,7 @@ fn a_registry_comes_back_to_its_own_folder() {
 #[test]
 fn without_a_receipt_the_default_folder_is_used() {
     let folder = workplace();
-    let archive = crate::build::products::pack(&crate::build::products::images::classic(""));
+    let archive = veritar_testkit::products::pack(&veritar_testkit::products::images::classic(""));
     fs::write(folder.path().join("images.tar"), archive).unwrap();
     let steps = steps(folder.path(), &[], &["images.tar"]);
     assert!(command(&steps, "tar -x").contains(" /var/lib/registry/docker\n"), "{steps:#?}");

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::build::gzip;
-use crate::build::products::{self, Member, images, swarm};
 use crate::support::launch::veritar;
+use veritar_testkit::gzip;
+use veritar_testkit::products::{self, Member, images, swarm};
 
 fn write(folder: &Path, name: &str, members: &[Member]) {
     std::fs::write(folder.join(name), gzip(&products::pack(members))).unwrap();

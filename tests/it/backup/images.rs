@@ -16,12 +16,12 @@ use veritar_core::{KnownSecrets, hex};
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
-use crate::build::products::images::{by_id, classic};
-use crate::build::tarball::Tarball;
 use crate::probe::registry::{Layout, Registry, skopeo, storage};
 use crate::support::is_root;
 use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{engine, program};
+use veritar_testkit::products::images::{by_id, classic};
+use veritar_testkit::tarball::Tarball;
 
 const REPLICA: &str = "1a2b3c4d5e6f";
 

@@ -14,10 +14,10 @@ use veritar_backup::{
 use veritar_core::{KnownSecrets, Secret};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
-use crate::build::products::{dtr, pack};
 use crate::support::launch::veritar;
 use crate::support::wait::wait_for;
 use crate::support::{passphrase, program};
+use veritar_testkit::products::{dtr, pack};
 
 const NAME: &str = "msr-3.1.5-mymsr-1631549510+0200.tar";
 
@@ -359,7 +359,7 @@ fn the_command_line_encrypts_and_publishes() {
     let seen = fs::read_to_string(setup.path().join("kubectl.seen")).unwrap();
     assert!(seen.contains("msr\nbackup\n-\n") && !seen.contains("VERITAR_"), "{seen}");
     let receipt = fs::read_to_string(setup.target().join("nightly.tar.gz.gpg.manifest.json")).unwrap();
-    let secret = String::from_utf8(crate::build::passphrase()).unwrap();
+    let secret = String::from_utf8(veritar_testkit::passphrase()).unwrap();
     for text in [seen, receipt, stdout, stderr] {
         assert!(!text.contains(&secret), "{text}");
     }

@@ -9,9 +9,9 @@ use serde_json::Value;
 use veritar_core::hex;
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
-use crate::build::products::images::classic;
 use crate::support::launch::veritar;
 use crate::support::{corpus, executable};
+use veritar_testkit::products::images::classic;
 
 /// A registry, and a folder for its backups.
 struct Machine(tempfile::TempDir);

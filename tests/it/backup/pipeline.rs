@@ -18,8 +18,8 @@ use veritar_verify::Verdict;
 use super::encrypt::{by_certificates, new_certificate};
 use super::fake_client::file_names;
 use super::fixture::{NOW, error_text};
-use crate::build::tarball::Tarball;
 use crate::support::secrets;
+use veritar_testkit::tarball::Tarball;
 
 pub const RULES: &str = "schema = 1\nid = \"mine\"\ntitle = \"mine\"\nproduct = \"product\"\n\
                      [[entry]]\nid = \"data\"\npath = \"data\"\nwhy = \"required\"\n";

@@ -171,7 +171,7 @@ fn given_image_and_version_need_no_running_ucp() {
 #[test]
 fn the_passphrase_is_passed_in_the_environment() {
     let (mut docker, fixture) = (mke_node(), Fixture::new());
-    let passphrase = crate::build::passphrase();
+    let passphrase = veritar_testkit::passphrase();
     let archive = corpus().join("good/ucp-mke-3.4.5.tar.pgp");
     let value = docker.folder().join("value");
     let script = format!("printf %s \"$UCP_PASSPHRASE\" > '{}'; cat '{}'", value.display(), archive.display());
@@ -202,7 +202,7 @@ fn an_archive_that_ucp_does_not_encrypt_is_encrypted_here() {
         let (mut docker, fixture) = (mke_node(), Fixture::new());
         docker.on(&run(&["--env", "UCP_PASSPHRASE", "mirantis/ucp:3.4.5", "backup"]), with_variable);
         docker.on(&run(&["mirantis/ucp:3.4.5", "backup", "--no-passphrase"]), without);
-        let passphrase = crate::build::passphrase();
+        let passphrase = veritar_testkit::passphrase();
         let given = UcpOptions { passphrase: Some(Secret::new(passphrase.clone())), ..options(&docker) };
         let backup = fixture.back_up(&mut Ucp::new(given));
         assert!(backup.errors.is_empty(), "{what}: {}", error_text(&backup));

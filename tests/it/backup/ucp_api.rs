@@ -205,7 +205,7 @@ fn backup_is_started_awaited_read_and_published() {
 #[test]
 fn archive_encrypted_by_ucp_is_verified_and_stored_unchanged() {
     let mut setup = Setup::new(&encrypted_archive(), no_hook());
-    setup.options.passphrase = Some(Secret::new(crate::build::passphrase()));
+    setup.options.passphrase = Some(Secret::new(veritar_testkit::passphrase()));
     setup.options.include_logs = true;
     let backup = setup.run();
     assert!(backup.errors.is_empty(), "{:?}", backup.errors);
@@ -223,11 +223,11 @@ fn archive_encrypted_by_ucp_is_verified_and_stored_unchanged() {
 fn secrets_in_responses_are_redacted() {
     let echo = "{\"message\":\"bad passphrase corpus passphrase, thrown away for Bearer 8c28a72d-6f42-4953-9b36-658ad26ebb25\"}";
     let mut setup = Setup::new(&encrypted_archive(), always("POST", START, Reply::status(400, echo)));
-    setup.options.passphrase = Some(Secret::new(crate::build::passphrase()));
+    setup.options.passphrase = Some(Secret::new(veritar_testkit::passphrase()));
     assert_contains(&setup.run_to_error(), &["returned 400: bad passphrase [secret] for Bearer [secret]; "]);
     let not_ours = "[\"8c28a72d-6f42-4953-9b36-658ad26ebb25\"]";
     let mut setup = Setup::new(&encrypted_archive(), always("GET", LIST, Reply::status(200, not_ours)));
-    setup.options.passphrase = Some(Secret::new(crate::build::passphrase()));
+    setup.options.passphrase = Some(Secret::new(veritar_testkit::passphrase()));
     assert_contains(&setup.run_to_error(), &["not the expected JSON", "[secret]"]);
 }
 
@@ -685,7 +685,7 @@ fn result_must_match_the_request() {
 #[test]
 fn unencrypted_file_is_rejected_if_encryption_was_requested() {
     let mut setup = Setup::new(&archive(), no_hook());
-    setup.options.passphrase = Some(Secret::new(crate::build::passphrase()));
+    setup.options.passphrase = Some(Secret::new(veritar_testkit::passphrase()));
     assert_contains(&setup.run_to_error(), &["it is not encrypted although UCP got a passphrase", "unverified"]);
 }
 
@@ -747,7 +747,7 @@ fn invalid_options_are_reported_before_any_request() {
 #[test]
 fn preview_starts_nothing_and_shows_no_secret() {
     let mut setup = Setup::new(&encrypted_archive(), no_hook());
-    setup.options.passphrase = Some(Secret::new(crate::build::passphrase()));
+    setup.options.passphrase = Some(Secret::new(veritar_testkit::passphrase()));
     let preview = preview(&mut UcpApi::new(setup.options.clone()), &setup.backup_options(), &setup.context()).unwrap();
     let steps: Vec<&str> = preview.steps.iter().map(|step| step.action.as_str()).collect();
     let url = &setup.ucp.url;
@@ -844,7 +844,7 @@ fn command(setup: &Setup, more: &[&str]) -> std::process::Command {
     } else {
         command.arg("--ca").arg(ca);
     }
-    let passphrase = secret("passphrase", &crate::build::passphrase());
+    let passphrase = secret("passphrase", &veritar_testkit::passphrase());
     command.args(more.iter().map(|word| if *word == "PASSPHRASE" { passphrase.as_os_str() } else { word.as_ref() }));
     command
 }

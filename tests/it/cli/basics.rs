@@ -478,10 +478,10 @@ fn truncation_while_reading_is_an_input_error() {
     let path: PathBuf = folder.path().join("big.tar");
     // A sparse file of 1 GB: reading it takes long enough to truncate it meanwhile.
     let bytes: u64 = 1 << 30;
-    let header = crate::build::tarball::Header {
+    let header = veritar_testkit::tarball::Header {
         name: b"big",
-        size: crate::build::tarball::octal(bytes),
-        ..crate::build::tarball::Header::default()
+        size: veritar_testkit::tarball::octal(bytes),
+        ..veritar_testkit::tarball::Header::default()
     };
     let mut file = std::fs::File::create(&path).unwrap();
     file.write_all(&header.block()).unwrap();
@@ -583,7 +583,7 @@ fn anomalies_are_listed_with_their_member() {
 
 #[test]
 fn json_keeps_control_characters_in_names() {
-    let tar = crate::build::tarball::Tarball::default().file("a\x7fb\u{9b}c\u{202e}d", b"x").end();
+    let tar = veritar_testkit::tarball::Tarball::default().file("a\x7fb\u{9b}c\u{202e}d", b"x").end();
     let folder = scratch();
     let path = folder.path().join("names.tar");
     std::fs::write(&path, tar).unwrap();

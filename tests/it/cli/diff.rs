@@ -11,9 +11,9 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::backup::swarm::Machine;
-use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::launch::{VERITAR, run, veritar, wrapper};
 use crate::support::{at, by_tier, passphrase, program, scratch};
+use veritar_testkit::tarball::{Header, Tarball, octal};
 
 /// Runs a shell command in `folder`, and returns its output. `diff` ends with 1 where files differ.
 fn shell(folder: &Path, command: &str) -> String {

@@ -7,9 +7,9 @@ use std::process::Command;
 use serde_json::Value;
 use veritar_core::hex;
 
-use crate::build::tarball::Tarball;
 use crate::support::launch::{run, veritar};
 use crate::support::{at, passphrase, scratch};
+use veritar_testkit::tarball::Tarball;
 
 fn shell(folder: &Path, command: &str) -> String {
     let output = Command::new("sh").args(["-c", command]).current_dir(folder).output().unwrap();
@@ -29,7 +29,7 @@ fn backups() -> tempfile::TempDir {
     ] {
         let tar = Tarball::default().directory("./etc/docker/").file("./etc/hosts", name.as_bytes());
         let tar = daemon.iter().fold(tar, |tar, text| tar.file("./etc/docker/daemon.json", text.as_bytes())).end();
-        let bytes = if name.ends_with("gz") { crate::build::gzip(&tar) } else { tar };
+        let bytes = if name.ends_with("gz") { veritar_testkit::gzip(&tar) } else { tar };
         fs::write(folder.path().join(name), bytes).unwrap();
     }
     folder

@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::build::products::containers;
 use crate::support::launch::{run, veritar};
 use crate::support::{at, scratch};
+use veritar_testkit::products::containers;
 
 const GOOD: &str = "good/ucp-mke-3.4.5.tar";
 const BAD: &str = "bad/ucp-without-key.tar.gz";
@@ -32,7 +32,7 @@ fn a_folder_stands_for_its_archives() {
     for (name, content) in [("a.log", "FAIL 7.tar\n"), ("notes.txt", "notes"), ("empty.conf", ""), ("a.tar.log", "x")] {
         fs::write(folder.path().join(name), content).unwrap();
     }
-    fs::write(folder.path().join("a.log.2.gz"), crate::build::gzip(b"FAIL 7.tar\n")).unwrap();
+    fs::write(folder.path().join("a.log.2.gz"), veritar_testkit::gzip(b"FAIL 7.tar\n")).unwrap();
     let report = folder.path().join("report.json");
     let path = folder.path().to_str().unwrap();
     let arguments = ["verify", path, "--report", &format!("json={}", report.display())];
@@ -301,7 +301,7 @@ fn own_rule_sets_take_part_in_auto() {
     fs::write(folder.path().join("mine.toml"), rules).unwrap();
     fs::write(folder.path().join("README"), "not a rule file").unwrap();
     let archive = other.path().join("a.tar");
-    fs::write(&archive, crate::build::tarball::Tarball::default().file("notes.txt", b"text").end()).unwrap();
+    fs::write(&archive, veritar_testkit::tarball::Tarball::default().file("notes.txt", b"text").end()).unwrap();
     let (archive, rules) = (archive.to_str().unwrap(), folder.path().to_str().unwrap());
     let (code, out, _) = run(&["verify", archive]);
     let first = out.lines().next().unwrap();

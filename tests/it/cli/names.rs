@@ -1,8 +1,8 @@
 //! Names that are not UTF-8 or have escapes, in `list`, `cat` and `find`.
 
-use crate::build::tarball::Tarball;
 use crate::support::program;
 use crate::support::shell::Shell;
+use veritar_testkit::tarball::Tarball;
 
 /// A shell with `old.tar`, whose files have these names in `charset`, as iconv writes them, and in UTF-8 as their
 /// content.

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use crate::build::tarball::Tarball;
 use crate::support::launch::run;
 use crate::support::scratch;
+use veritar_testkit::tarball::Tarball;
 
 /// The members of a nightly backup of an application, on a day from 0.
 fn members(day: u32) -> Vec<(String, Vec<u8>)> {

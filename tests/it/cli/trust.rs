@@ -7,10 +7,10 @@ use sequoia_openpgp::serialize::{Serialize as _, SerializeInto as _};
 use sequoia_openpgp::types::SignatureType;
 use sequoia_openpgp::{Cert, Packet};
 
-use crate::build::tarball::Tarball;
 use crate::envelope::openpgp::signatures::{cert, days_ago, generate, message, public, signing_key};
 use crate::support::launch::run;
 use crate::support::{at, passphrase, scratch};
+use veritar_testkit::tarball::Tarball;
 
 #[test]
 fn unauthenticated_archives_are_read_only_if_allowed() {
@@ -205,7 +205,7 @@ fn signatures_that_do_not_cover_the_archive_do_not_count() {
     let certificate = write("alice.pgp", &public(&alice));
     let tar = std::fs::read(crate::support::corpus().join("good/dtr-2.9.4-metadata.tar")).unwrap();
     let signed = message(&tar, &alice, false, |signer| signer);
-    let unsigned = crate::build::openpgp_encrypted::literal(&tar);
+    let unsigned = veritar_testkit::openpgp_encrypted::literal(&tar);
     let small = message(b"other", &alice, false, |signer| signer);
     let expired = generate(cert("Old").set_validity_period(std::time::Duration::from_secs(60 * 86_400)));
     let late = message(&tar, &expired, false, |signer| signer.creation_time(days_ago(10)));
@@ -221,7 +221,7 @@ fn signatures_that_do_not_cover_the_archive_do_not_count() {
         assert_eq!(code, 1, "{name}: {out}");
     }
     // Layers around the signed message only pack it.
-    let packed = write("backup.tar.pgp.gz", &crate::build::gzip(&signed));
+    let packed = write("backup.tar.pgp.gz", &veritar_testkit::gzip(&signed));
     assert_eq!(run(&["verify", &packed, "--certificate", &certificate]).0, 0);
 }
 

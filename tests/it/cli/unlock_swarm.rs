@@ -11,11 +11,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 
-use crate::build::raft::{bytes, clear, number, sealed};
 use crate::probe::raft::{AUTOLOCK, UNLOCK_KEY, UNLOCKED, swarm_files};
 use crate::support::archives::tar_directory;
 use crate::support::launch::run;
 use crate::support::program;
+use veritar_testkit::raft::{bytes, clear, number, sealed};
 
 /// A restored Swarm directory.
 struct Restored {

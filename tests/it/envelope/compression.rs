@@ -11,8 +11,8 @@ use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_laye
 use veritar_io::Source;
 use veritar_verify::{Outcome, Verdict};
 
-use crate::build::products::{self, pack};
 use crate::support::{by_tier, corpora, corpus, pieces, program, secrets, whole};
+use veritar_testkit::products::{self, pack};
 
 /// The content inside all layers, and their reports.
 fn read_layers(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
@@ -289,7 +289,7 @@ fn zstd_test_suite_is_judged_as_its_folders_say() {
 fn compressed_archives() -> Vec<(&'static str, Vec<u8>)> {
     [".tar.zst", ".tar.xz", ".tar.bz2", ".tar.lz", ".tar.lz4", ".tar.Z", "-no-check.tar.zst", "-no-check.tar.xz"]
         .into_iter()
-        .map(|suffix| (suffix, crate::build::compressed::kept(suffix)))
+        .map(|suffix| (suffix, veritar_testkit::compressed::kept(suffix)))
         .collect()
 }
 

@@ -6,9 +6,9 @@ use flate2::write::{DeflateEncoder, GzEncoder};
 use flate2::{Compression, Crc};
 use serde_json::Value;
 
-use crate::build::tarball::Tarball;
 use crate::support::corpus;
 use crate::support::launch::veritar;
+use veritar_testkit::tarball::Tarball;
 
 const MIB: usize = 1 << 20;
 

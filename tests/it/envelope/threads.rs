@@ -13,10 +13,10 @@ use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_laye
 use veritar_io::{Chunk, MemorySource, Source};
 use veritar_verify::{ArchiveHasher, HashAlgorithms, hash_source};
 
-use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
-use crate::build::raft::varint;
-use crate::build::tarball::Tarball;
 use crate::support::{by_tier, corpora, corpus, is_nightly, pieces, program, secrets, whole};
+use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
+use veritar_testkit::raft::varint;
+use veritar_testkit::tarball::Tarball;
 
 /// The decoded bytes and the reports of all layers.
 fn unwrap(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
@@ -318,7 +318,7 @@ fn xz_test_files_give_the_same_on_all_threads() {
 
 /// An AEAD-encrypted message with chunks of `64 << exponent` bytes, and the offset of the first chunk.
 fn aead_message(format: AeadFormat, mode: u8, exponent: u8, content: &[u8]) -> (Vec<u8>, usize) {
-    let passphrase = crate::build::passphrase();
+    let passphrase = veritar_testkit::passphrase();
     let message = AeadMessage { passphrase: &passphrase, format, mode, cipher: 9, chunk_size: exponent }
         .encrypt(&literal(content));
     // The message ends with the chunks, the tag of each, and a final tag.

@@ -11,10 +11,10 @@ use veritar_rule::RuleSelection;
 use veritar_verify::{Archive, verify};
 
 use super::{codes, run_probe};
-use crate::build::products::{self, pack};
-use crate::build::tarball::Tarball;
-use crate::build::{gzip, mangled};
 use crate::support::{by_tier, corpus, options, program, whole};
+use veritar_testkit::products::{self, pack};
+use veritar_testkit::tarball::Tarball;
+use veritar_testkit::{gzip, mangled};
 
 const STORE: &[u8] = include_bytes!("../parts/auth-store.tar.gz");
 

@@ -6,11 +6,11 @@ use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
-use crate::build::bbolt::{
+use crate::support::{corpus, root};
+use veritar_testkit::bbolt::{
     Meta, NO_FREELIST, PAGE, branch, bucket, database, freelist, header, inline_bucket, leaf, meta, pair, sample,
     sample_pages,
 };
-use crate::support::{corpus, root};
 
 /// The result for content that comes in one piece.
 fn probe_once(content: &[u8], limits: &Limits) -> ProbeResult {
@@ -379,11 +379,11 @@ const CASES: &[Case] = &[
 ];
 
 /// A bucket with this value.
-fn raw_bucket(value: &[u8]) -> crate::build::bbolt::Element {
-    crate::build::bbolt::Element { key: b"bucket".to_vec(), value: value.to_vec(), is_bucket: true }
+fn raw_bucket(value: &[u8]) -> veritar_testkit::bbolt::Element {
+    veritar_testkit::bbolt::Element { key: b"bucket".to_vec(), value: value.to_vec(), is_bucket: true }
 }
 
-fn inline_page(flags: u16, count: u16, overflow: u32) -> crate::build::bbolt::Element {
+fn inline_page(flags: u16, count: u16, overflow: u32) -> veritar_testkit::bbolt::Element {
     raw_bucket(&[vec![0; 16], header(0, flags, count, overflow), vec![0; 64]].concat())
 }
 

@@ -2,11 +2,11 @@
 
 use veritar_verify::Verdict;
 
-use crate::build::gzip;
-use crate::build::products::{Member, containers, databases, pack};
 use crate::support::launch::run;
 use crate::support::members::add;
 use crate::support::{scratch, verify_file, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{Member, containers, databases, pack};
 
 /// Each kind of content, whole and damaged.
 fn contents() -> [(&'static str, Vec<u8>, Vec<u8>); 3] {

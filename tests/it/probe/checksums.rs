@@ -12,9 +12,9 @@ use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::{Archive, Outcome, verify};
 
 use super::{codes, fact, run_probe};
-use crate::build::tarball::{Header, Tarball};
 use crate::support::findings::warnings_and_errors;
 use crate::support::{by_tier, options, program, whole};
+use veritar_testkit::tarball::{Header, Tarball};
 
 const LIST: &str = "sub/LIST";
 

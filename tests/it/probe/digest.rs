@@ -5,10 +5,10 @@ use veritar_core::Limits;
 use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::{Archive, Outcome, verify};
 
-use crate::build::products::images::hex;
 use crate::support::archives::tar_of;
 use crate::support::finding_codes;
 use crate::support::{options, secrets, whole};
+use veritar_testkit::products::images::hex;
 
 const RULES: &str = r#"
 schema = 1

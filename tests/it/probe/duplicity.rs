@@ -2,12 +2,12 @@
 
 use veritar_verify::Verdict;
 
-use crate::build::products::duplicity::{FIRST_INCREMENT, FULL, chain, set, volume};
-use crate::build::products::pack;
-use crate::build::tarball::Tarball;
 use crate::support::members::{each, put, verify};
 use crate::support::program;
 use crate::support::shell::Shell;
+use veritar_testkit::products::duplicity::{FIRST_INCREMENT, FULL, chain, set, volume};
+use veritar_testkit::products::pack;
+use veritar_testkit::tarball::Tarball;
 
 #[test]
 fn every_manifest_and_volume_of_a_chain_is_needed() {

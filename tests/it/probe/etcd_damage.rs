@@ -2,7 +2,7 @@
 
 use super::codes;
 use super::etcd_snapshot::{etcd_buckets, pages_of_etcd, probe_all_cuts, probe_once, put, revision, with_digest};
-use crate::build::bbolt::{Element, Meta, PAGE, branch, database, leaf, meta, pair};
+use veritar_testkit::bbolt::{Element, Meta, PAGE, branch, database, leaf, meta, pair};
 
 type Change = fn(&mut Vec<Vec<u8>>);
 

@@ -11,11 +11,11 @@ use veritar_core::code::Severity;
 use veritar_verify::Verdict;
 
 use super::etcd_snapshot::{Server, etcdctl, probe_once, with_digest};
-use crate::build::bbolt::{Element, PAGE, branch, inline_bucket, leaf, pair};
-use crate::build::products::{self, Member, containers};
 use crate::support::launch::veritar;
 use crate::support::members::{add, put, verify};
 use crate::support::{by_tier, program, used_bytes};
+use veritar_testkit::bbolt::{Element, PAGE, branch, inline_bucket, leaf, pair};
+use veritar_testkit::products::{self, Member, containers};
 
 /// A snapshot of one etcd server, whose pages can be changed.
 #[derive(Clone)]

@@ -2,9 +2,9 @@
 
 use veritar_core::code::Severity;
 
-use crate::build::gzip;
-use crate::build::products::containers;
 use crate::support::members::{add, verify};
+use veritar_testkit::gzip;
+use veritar_testkit::products::containers;
 
 /// What is wrong with a full snapshot up to revision 35 and these incremental ones.
 fn problems(increments: &[(&str, &[u8])]) -> Vec<String> {

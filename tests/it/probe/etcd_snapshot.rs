@@ -10,8 +10,8 @@ use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
-use crate::build::bbolt::{Element, PAGE, branch, bucket, database, freelist, inline_bucket, leaf, pair, sample};
 use crate::support::{by_tier, is_nightly, program, root};
+use veritar_testkit::bbolt::{Element, PAGE, branch, bucket, database, freelist, inline_bucket, leaf, pair, sample};
 
 /// The result for content that comes in one piece.
 pub fn probe_once(content: &[u8]) -> ProbeResult {

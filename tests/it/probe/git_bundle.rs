@@ -7,8 +7,8 @@ use veritar_core::code::Severity;
 use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, fact, run_probe};
-use crate::build::products::containers::git_bundle;
 use crate::support::program;
+use veritar_testkit::products::containers::git_bundle;
 
 /// Long messages make git store commits as deltas. Tags that name files are rare, but valid.
 const REPOSITORY: &str = "

@@ -5,12 +5,12 @@ use veritar::Severity;
 use veritar_verify::{Outcome, Verdict, VerifyOptions};
 
 use crate::archive::packers::zstd;
-use crate::build::gzip;
-use crate::build::products::images::{self, hex};
-use crate::build::products::{Member, pack};
-use crate::build::tarball::{Header, Tarball};
 use crate::support::members::{add, each};
 use crate::support::{engine, options, program, secrets, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::images::{self, hex};
+use veritar_testkit::products::{Member, pack};
+use veritar_testkit::tarball::{Header, Tarball};
 
 fn verify(members: &[Member], options: &VerifyOptions) -> Outcome {
     let archive = veritar::Archive::from_source("image", whole(&pack(members)));
@@ -62,7 +62,7 @@ fn images_pass_if_docker_loads_them() {
         Tarball::default().header(&Header { name: b"special", typeflag, link, ..Header::default() }).end()
     };
     let (link, lost_link, label) = (special(b'1', b"base"), special(b'1', b"lost"), special(b'V', b""));
-    let sparse = [&crate::build::depth::gnu_sparse("sparse", &[(0, 0)], 0)[..], &empty].concat();
+    let sparse = [&veritar_testkit::depth::gnu_sparse("sparse", &[(0, 0)], 0)[..], &empty].concat();
     let below_file = Tarball::default().file("a", b"1").file("a/b", b"2").end();
     let packed_twice = file("twice", "toast");
     let cases: [(&str, Vec<Member>, bool); 22] = [
@@ -162,7 +162,7 @@ fn what_only_some_engines_refuse_is_a_warning_in_a_registry() {
 
 #[test]
 fn a_layer_in_xz_is_a_warning_because_only_docker_decodes_it() {
-    let packed = crate::build::compressed::kept(".tar.xz");
+    let packed = veritar_testkit::compressed::kept(".tar.xz");
     let tar = std::fs::read(crate::support::corpus().join("good/dtr-2.9.4-metadata.tar")).unwrap();
     let outcome = verify(&saved(&[&packed], &[&tar], "app:1"), &options(2));
     assert_eq!((outcome.verdict, codes(&outcome)), (Verdict::Pass, vec!["image/layer-refused"]));

@@ -1,8 +1,8 @@
 //! The probe `mydumper-file`.
 
-use crate::build::gzip;
-use crate::build::products::databases;
 use crate::support::members::{add, put, verify, without};
+use veritar_testkit::gzip;
+use veritar_testkit::products::databases;
 
 /// The names follow the chapter "Output Files" of mydumper's manual.
 #[test]

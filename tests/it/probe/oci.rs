@@ -2,9 +2,9 @@
 
 use veritar_verify::Outcome;
 
-use crate::build::products::{Member, containers, images};
 use crate::support::findings::warnings_and_errors;
 use crate::support::members::{add, put, verify, without};
+use veritar_testkit::products::{Member, containers, images};
 
 /// An image for two platforms, in a layout that may have only some of them.
 fn platforms(saved: &[usize]) -> Vec<Member> {

@@ -6,9 +6,9 @@ use veritar_rule::RuleSelection;
 use veritar_verify::{Archive, Outcome, verify};
 
 use super::openssl::fixture;
-use crate::build::tarball::Tarball;
 use crate::rule::files::set;
 use crate::support::{by_tier, corpus, options, secrets};
+use veritar_testkit::tarball::Tarball;
 
 const RULES: &str = "schema = 1\nid = \"own\"\ntitle = \"own\"\nproduct = \"own\"\n\
     [[entry]]\nid = \"key\"\npath = \"**/key.pem\"\nprobe = \"private-key\"\nwhy = \"x\"\n\

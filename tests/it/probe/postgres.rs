@@ -7,13 +7,13 @@ use std::process::{Command, Output};
 use veritar_core::code::Severity;
 use veritar_verify::{Archive, Outcome, Verdict, verify};
 
-use crate::build::gzip;
-use crate::build::products::{Member, databases, pack};
 use crate::support::archives::tar_of;
 use crate::support::findings::warnings_and_errors;
 use crate::support::launch::veritar;
 use crate::support::members::{add, put, rename, without};
 use crate::support::{by_tier, options, program, secrets, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{Member, databases, pack};
 
 /// A server with a few tables, stopped when it is dropped. It refuses to run as root.
 pub struct Server {

@@ -27,7 +27,7 @@ fn truncated_dumps_fail_at_every_length() {
         assert!(found == ["postgres/damaged-toc"] || found == ["postgres/damaged-dump"], "{length} bytes: {found:?}");
     }
     // Inside gzip and without a known size.
-    assert_eq!(verify_source("shop.dump.gz", whole(&crate::build::gzip(&dump)), 2).verdict, Verdict::Pass);
+    assert_eq!(verify_source("shop.dump.gz", whole(&veritar_testkit::gzip(&dump)), 2).verdict, Verdict::Pass);
 }
 
 /// The rows are compressed with zlib, which has a checksum, so every changed byte of them is noticed.

@@ -9,8 +9,8 @@ use veritar_probe::{
     WalFile, check_node, find_probe,
 };
 
-use crate::build::raft::{Wal, bytes, clear, key_file, number, sealed, snapshot};
 use crate::support::{by_tier, corpus, used_bytes};
+use veritar_testkit::raft::{Wal, bytes, clear, key_file, number, sealed, snapshot};
 
 pub const UNLOCKED: &str = "swarm-20.10.24.tgz";
 pub const AUTOLOCK: &str = "swarm-20.10.24-autolock.tgz";

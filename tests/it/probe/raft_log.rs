@@ -6,8 +6,8 @@ use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, fact, run_probe};
-use crate::build::raft::{FILE_BYTES, Wal, clear, crc32c, sealed};
 use crate::support::program;
+use veritar_testkit::raft::{FILE_BYTES, Wal, clear, crc32c, sealed};
 
 const FIRST: &str = "swarm/raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal";
 const SECOND: &str = "swarm/raft/wal-v3-encrypted/0000000000000001-0000000000000005.wal";
@@ -220,7 +220,7 @@ fn file_names_must_match_the_content() {
 fn false_length_allocates_no_memory() {
     // 2^40 bytes, with a header that agrees.
     let mut wal = good();
-    let head = [&[8, 2, 16, 1, 0x1A][..], &crate::build::raft::varint((1 << 40) - 11)].concat();
+    let head = [&[8, 2, 16, 1, 0x1A][..], &veritar_testkit::raft::varint((1 << 40) - 11)].concat();
     assert_eq!(head.len(), 11);
     wal.bytes.extend_from_slice(&(1_u64 << 40).to_le_bytes());
     wal.bytes.extend_from_slice(&head);

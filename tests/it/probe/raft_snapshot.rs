@@ -3,7 +3,7 @@
 use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, fact, run_probe};
-use crate::build::raft::{clear, sealed, snapshot};
+use veritar_testkit::raft::{clear, sealed, snapshot};
 
 const PATH: &str = "swarm/raft/snap-v3-encrypted/0000000000000002-0000000000000010.snap";
 

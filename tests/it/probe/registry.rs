@@ -19,11 +19,11 @@ use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::{Archive, HashAlgorithms, Outcome};
 
 use super::{codes, run_probe};
-use crate::build::gzip;
-use crate::build::products::{images, pack};
 use crate::support::digest::sha256;
 use crate::support::findings::warnings_and_errors;
 use crate::support::{corpus, options, program, secrets, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{images, pack};
 
 pub const RULES: &str = r#"
 schema = 1

@@ -14,9 +14,9 @@ use veritar_core::code::Severity;
 use veritar_verify::{Outcome, Verdict};
 
 use super::registry::Registry;
-use crate::build::products::{Member, images, pack};
 use crate::support::digest::sha256;
 use crate::support::{program, verify_source, whole};
+use veritar_testkit::products::{Member, images, pack};
 
 const ROOT: &str = "docker/registry/v2";
 const IMAGE: &str = "application/vnd.oci.image.manifest.v1+json";

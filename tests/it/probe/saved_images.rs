@@ -5,8 +5,8 @@ use std::process::Command;
 
 use veritar_verify::{Outcome, Verdict};
 
-use crate::build::products::{containers, pack};
 use crate::support::{engine, program, verify_file};
+use veritar_testkit::products::{containers, pack};
 
 fn rule_sets(outcome: &Outcome) -> Vec<&str> {
     outcome.rules.iter().map(|set| set.id.as_str()).collect()

@@ -8,10 +8,10 @@ use veritar_report::{ArchiveReport, report_document, write_json, write_text};
 use veritar_verify::{Outcome, Verdict};
 
 use super::run_probe;
-use crate::build::mangled::random;
-use crate::build::products::{self, pack};
-use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{corpus, pieces, program, verify_file, verify_source, whole};
+use veritar_testkit::mangled::random;
+use veritar_testkit::products::{self, pack};
+use veritar_testkit::tarball::{Header, Tarball, octal};
 
 fn found(content: &[u8]) -> Vec<&'static str> {
     let result = run_probe("secrets", "x", content, &ProbeSettings::new(), None);

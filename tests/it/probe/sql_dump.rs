@@ -10,10 +10,10 @@ use veritar_verify::{Archive, Verdict};
 
 use super::postgres::Server;
 use super::{codes, fact, run_probe};
-use crate::build::products::databases::{SQL_DUMP, mysql_dump};
-use crate::build::{encrypt, gzip};
 use crate::support::launch::veritar;
 use crate::support::{pieces, program, verify_source, whole};
+use veritar_testkit::products::databases::{SQL_DUMP, mysql_dump};
+use veritar_testkit::{encrypt, gzip};
 
 fn run(content: &[u8]) -> ProbeResult {
     run_probe("sql-dump", "x.sql", content, &ProbeSettings::new(), None)

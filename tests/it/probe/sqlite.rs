@@ -9,12 +9,12 @@ use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 use veritar_verify::Verdict;
 
 use super::{codes, fact, run_probe};
-use crate::build::gzip;
-use crate::build::mangled::random;
-use crate::build::products::databases::sqlite;
 use crate::support::launch::veritar;
 use crate::support::members::{add, verify};
 use crate::support::{program, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::mangled::random;
+use veritar_testkit::products::databases::sqlite;
 
 /// Tables and indexes of all kinds, rows with overflow pages, and free pages. There is no view, because with one,
 /// `integrity_check` of SQLite 3.40 may leave out the freelist and lost pages.

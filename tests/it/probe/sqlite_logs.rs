@@ -7,10 +7,10 @@ use veritar_rule::{ARCHIVE_ONLY, find_built_in};
 use veritar_verify::{Outcome, Verdict, VerifyOptions};
 
 use super::sqlite::{CONTENT_ONLY, sqlite3};
-use crate::build::mangled::random;
 use crate::support::archives::tar_of;
 use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{by_tier, program};
+use veritar_testkit::mangled::random;
 
 /// The number of copies that are taken of each generated history.
 const MOMENTS: usize = 7;

@@ -15,11 +15,11 @@ use veritar_verify::{Archive, Outcome, Verdict, verify};
 use super::raft::{Node, UNLOCKED, swarm_files};
 use super::swarm_live::create_secrets;
 use super::{fact, run_probe};
-use crate::build::products::swarm::certificates;
-use crate::build::raft::snapshot;
 use crate::support::engine::{Engine, version};
 use crate::support::ports::port;
 use crate::support::{options, program, recorded, secrets};
+use veritar_testkit::products::swarm::certificates;
+use veritar_testkit::raft::snapshot;
 
 const RECORD: &str = "swarm-damage";
 const SECRETS: usize = 6;

@@ -6,7 +6,7 @@ use veritar_probe::{ProbeResult, ProbeSettings, UnlockKey};
 
 use super::raft::{AUTOLOCK, UNLOCK_KEY, UNLOCKED, swarm_files};
 use super::{codes, fact, run_probe};
-use crate::build::raft::{clear, key_file, number, sealed};
+use veritar_testkit::raft::{clear, key_file, number, sealed};
 
 const PLAIN_LABEL: &str = "PRIVATE KEY";
 const ENCRYPTED_LABEL: &str = "ENCRYPTED PRIVATE KEY";

@@ -8,9 +8,9 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-use crate::build::tarball::{Header, Tarball};
 use crate::support::launch::{VERITAR, veritar, wrapper};
 use crate::support::{at, program};
+use veritar_testkit::tarball::{Header, Tarball};
 
 /// Markup, quotes, line breaks, control characters, workflow commands and invalid UTF-8.
 const HOSTILE: &[u8] = b"]]><b a=\"1\" b='2'>&amp;&#0;\n::error::x,y:z%0A##[error]\x1b[31m\x01\xff\\{0}[l](u)|`";

@@ -7,8 +7,8 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{corpus, launch, program};
+use veritar_testkit::tarball::{Header, Tarball, octal};
 
 /// Archives that GNU tar extracts without an error.
 const ARCHIVES: &[&str] = &[

@@ -17,8 +17,8 @@ use veritar_core::code::Severity;
 use veritar_core::{Depth, Entry, EntryKind, Finding, Limits, Timestamp};
 use veritar_rule::{ExtractionCheck, FindingGroup};
 
-use crate::build::extraction::{Spec, long_chain, pack};
 use crate::support::{by_tier, program};
+use veritar_testkit::extraction::{Spec, long_chain, pack};
 
 fn entry<'a>((kind, path, link): Spec<'a>) -> Entry<'a> {
     let (kind, mode) = match kind {

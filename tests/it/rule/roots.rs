@@ -7,10 +7,10 @@ use veritar_core::Finding;
 use veritar_core::code::Severity;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
 
-use crate::build::products::{Member, containers, images, pack, swarm};
 use crate::rule::builtin::ucp::codes;
 use crate::support::members::{add, put, rename, verify, without};
 use crate::support::{options, whole};
+use veritar_testkit::products::{Member, containers, images, pack, swarm};
 
 /// A manager whose directory is `folder`.
 fn manager_at(folder: &str) -> Vec<Member> {

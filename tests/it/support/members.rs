@@ -2,8 +2,8 @@
 
 use veritar_verify::Outcome;
 
-use crate::build::products::{self, Member, pack};
 use crate::support::{verify_source, whole};
+use veritar_testkit::products::{self, Member, pack};
 
 pub fn verify(members: &[Member]) -> Outcome {
     verify_source("builtin", whole(&pack(members)), 1)

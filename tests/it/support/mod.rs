@@ -22,14 +22,11 @@ use std::process::{Command, Output, Stdio};
 use tempfile::TempDir;
 use veritar_core::{KnownSecrets, Secret};
 use veritar_io::{MemorySource, Source, SplitSource};
+pub use veritar_testkit::{corpus, used_bytes};
 use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOptions, verify};
 
 pub fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-}
-
-pub fn corpus() -> PathBuf {
-    root().join("corpus")
 }
 
 /// The path of an archive of the corpus.
@@ -93,13 +90,6 @@ pub fn by_tier<T>(every_day: T, at_night: T) -> T {
     if is_nightly() { at_night } else { every_day }
 }
 
-/// The length without zeros at the end. Logs of Raft are 64 MB, mostly zeros: one by one, they take half a second in a
-/// debug build.
-pub fn used_bytes(content: &[u8]) -> usize {
-    let zeros = content.rchunks_exact(4096).take_while(|chunk| *chunk == [0; 4096]).count() * 4096;
-    content[..content.len() - zeros].iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
-}
-
 pub fn options(threads: usize) -> VerifyOptions {
     VerifyOptions {
         read: ReadOptions {
@@ -115,7 +105,7 @@ pub fn options(threads: usize) -> VerifyOptions {
 }
 
 pub fn secrets() -> KnownSecrets {
-    let (passphrase, unlock_key) = (crate::build::passphrase(), crate::build::unlock_key());
+    let (passphrase, unlock_key) = (veritar_testkit::passphrase(), veritar_testkit::unlock_key());
     KnownSecrets {
         passphrases: vec![Secret::new(passphrase)],
         unlock_keys: vec![Secret::new(unlock_key)],

@@ -7,11 +7,11 @@ use veritar_core::{Finding, Limits};
 use veritar_rule::RuleSelection;
 use veritar_verify::{Archive, Outcome, Verdict, verify};
 
-use crate::build::gzip;
-use crate::build::tarball::Tarball;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
 use crate::support::{at, by_tier, options, program, secrets, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::tarball::Tarball;
 
 const KIB: u64 = 1 << 10;
 

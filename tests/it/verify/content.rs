@@ -3,13 +3,13 @@
 use veritar::{Archive, KnownSecrets, Outcome, Secret, Severity, Verdict, verify};
 
 use super::same_verdict::{allowing_unknown, site};
-use crate::build::products::{Member, containers, databases, pack, swarm};
-use crate::build::{encrypt, gzip};
 use crate::support::findings::warnings_and_errors;
 use crate::support::members::add;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
 use crate::support::{pieces, program, secrets, whole};
+use veritar_testkit::products::{Member, containers, databases, pack, swarm};
+use veritar_testkit::{encrypt, gzip};
 
 fn verified(tar: &[u8], secrets: &mut KnownSecrets) -> Outcome {
     verify(Archive::from_source("backup.tar", whole(tar)), &allowing_unknown(), secrets).unwrap()
@@ -220,7 +220,7 @@ fn exclusions_apply_inside_a_directory_that_is_one_backup() {
 #[test]
 fn bbolt_of_another_program_passes() {
     let shell = Shell::new("");
-    shell.write("portainer.db", &crate::build::bbolt::sample());
+    shell.write("portainer.db", &veritar_testkit::bbolt::sample());
     assert!(shell.ok("veritar verify portainer.db").contains("passes bbolt"));
     assert!(shell.fails("cp portainer.db etcd.db; veritar verify etcd.db", 1, &[]).contains("bbolt#named-like-etcd"));
 }

@@ -8,8 +8,8 @@ use veritar_core::code::{self, Severity};
 use veritar_report::{ArchiveReport, write_text};
 use veritar_verify::Outcome;
 
-use crate::build::cases;
 use crate::support::{by_tier, corpus, pieces, root, verify_file, verify_source, whole};
+use veritar_testkit::cases;
 
 /// An `.expect` file. These are written by hand, never generated.
 #[derive(Debug, Deserialize)]

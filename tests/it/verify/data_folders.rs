@@ -7,12 +7,12 @@ use std::process::{Command, Output};
 use sha2::{Digest as _, Sha256};
 use veritar_verify::{Outcome, Verdict};
 
-use crate::build::gzip;
-use crate::build::products::{self, containers, images, swarm};
 use crate::support::engine::{self, Engine};
 use crate::support::launch::text;
 use crate::support::ports::port;
 use crate::support::{is_nightly, launch, pieces, program, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{self, containers, images, swarm};
 
 fn veritar(arguments: &[&str]) -> Output {
     launch::veritar().arg("verify").args(arguments).output().unwrap()

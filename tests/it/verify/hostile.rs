@@ -9,9 +9,9 @@ use veritar_io::MemorySource;
 use veritar_rule::RuleSelection;
 use veritar_verify::{Archive, verify};
 
-use crate::build::tarball::{GNU, Header, Tarball, octal, pax_records};
 use crate::rule::files::{errors, set};
 use crate::support::{options, pieces, secrets, verify_source, whole};
+use veritar_testkit::tarball::{GNU, Header, Tarball, octal, pax_records};
 
 /// Counts entries, and records whether each was complete.
 #[derive(Default)]

@@ -9,10 +9,10 @@ use veritar_io::MemorySource;
 use veritar_rule::{RuleSelection, parse_rules};
 use veritar_verify::{Archive, Outcome, Verdict, verify};
 
-use crate::build::cases::with_checksum;
-use crate::build::depth::gnu_sparse;
-use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{corpus, options, secrets};
+use veritar_testkit::cases::with_checksum;
+use veritar_testkit::depth::gnu_sparse;
+use veritar_testkit::tarball::{Header, Tarball, octal};
 
 fn verify_with_limit(archive: Archive, limit: &str, value: u64) -> Outcome {
     let mut options = options(2);
@@ -165,7 +165,7 @@ fn ratio_limit_stops_decompression() {
     let bytes: u64 = 256 << 20;
     let mut tar = Tarball::default().header(&Header { name: b"zeros", size: octal(bytes), ..Header::default() });
     tar.0.resize(tar.0.len() + usize::try_from(bytes).unwrap(), 0);
-    let packed = crate::build::gzip(&tar.end());
+    let packed = veritar_testkit::gzip(&tar.end());
     let verify_with_ratio = |ratio, ratio_after_bytes| {
         let mut options = options(2);
         options.read.limits.ratio = ratio;

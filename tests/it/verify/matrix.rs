@@ -15,12 +15,12 @@ use std::sync::{Mutex, OnceLock};
 use sha2::Digest as _;
 use veritar_verify::{Archive, Outcome, Verdict, verify_inside};
 
-use crate::build::damage::{self, Damaged, Marks};
-use crate::build::openpgp::{Chunks, Message};
-use crate::build::products::{mke, pack};
-use crate::build::{gzip, passphrase};
 use crate::support::launch::veritar;
 use crate::support::{by_tier, corpus, is_nightly, options, program, root, secrets, verify_file, verify_source, whole};
+use veritar_testkit::damage::{self, Damaged, Marks};
+use veritar_testkit::openpgp::{Chunks, Message};
+use veritar_testkit::products::{mke, pack};
+use veritar_testkit::{gzip, passphrase};
 
 const TEST: &str = "damage_matrix";
 

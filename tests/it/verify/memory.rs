@@ -6,11 +6,11 @@ use std::process::Stdio;
 use veritar_core::Limits;
 use veritar_verify::{Archive, Verdict, verify};
 
-use crate::build::products::images::many;
-use crate::build::products::{Member, pack, swarm};
-use crate::build::raft::{FILE_BYTES, Wal, bytes, number, sealed};
 use crate::support::launch::{VERITAR, wrapper};
 use crate::support::{options, secrets, whole};
+use veritar_testkit::products::images::many;
+use veritar_testkit::products::{Member, pack, swarm};
+use veritar_testkit::raft::{FILE_BYTES, Wal, bytes, number, sealed};
 
 /// Verifies an archive from standard input. The kernel refuses to allocate more than `mebibytes`.
 fn assert_passes_within(mebibytes: u32, archive: &[u8]) {

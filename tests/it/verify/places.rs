@@ -5,11 +5,11 @@ use std::process::Command;
 
 use veritar_verify::Verdict;
 
-use crate::build::gzip;
-use crate::build::products::{Member, containers, databases, images, pack, swarm};
 use crate::support::launch::run;
 use crate::support::members::add;
 use crate::support::{corpus, program, scratch, verify_file, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{Member, containers, databases, images, pack, swarm};
 
 /// A backup, as files below a folder. The paths of one that is a folder begin with its name.
 pub struct Content {

@@ -8,12 +8,12 @@ use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, find_built_in};
 use veritar_verify::FoundArchives;
 
-use crate::build::products::{Member, containers, databases, pack};
-use crate::build::{bbolt, compressed, encrypt, gzip};
 use crate::rule::builtin::sets::{GOOD, custom_dump};
 use crate::support::members::add;
 use crate::support::random::Random;
 use crate::support::{by_tier, options, scratch, secrets, whole};
+use veritar_testkit::products::{Member, containers, databases, pack};
+use veritar_testkit::{bbolt, compressed, encrypt, gzip};
 
 /// The options of `--allow-unknown`.
 pub fn allowing_unknown() -> VerifyOptions {

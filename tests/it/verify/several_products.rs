@@ -2,11 +2,11 @@
 
 use veritar::{Outcome, Verdict};
 
-use crate::build::products::{Member, databases, swarm};
 use crate::rule::builtin::sets::GOOD;
 use crate::support::by_tier;
 use crate::support::members::{add, verify, without};
 use crate::support::random::Random;
+use veritar_testkit::products::{Member, databases, swarm};
 
 /// A backup, and what veritar says about it alone.
 struct Backup {
@@ -118,7 +118,7 @@ fn a_database_inside_the_data_of_harbor_must_be_able_to_start() {
 
 #[test]
 fn the_log_of_a_swarm_is_not_taken_for_that_of_etcd() {
-    let etcd = below("volumes/etcd/_data", crate::build::products::containers::etcd_data());
+    let etcd = below("volumes/etcd/_data", veritar_testkit::products::containers::etcd_data());
     let outcome = verify(&[&swarm::manager()[..], &etcd].concat());
     let sets: Vec<&str> = outcome.rules.iter().map(|set| set.id.as_str()).collect();
     assert_eq!((outcome.verdict, sets), (Verdict::Pass, vec!["etcd-data", "swarm"]), "{:#?}", outcome.findings);

@@ -12,8 +12,8 @@ use veritar_report::{ArchiveReport, report_document, write_json, write_text};
 use veritar_rule::{RuleSelection, find_built_in};
 use veritar_verify::{Archive, Digests, HashAlgorithms, Outcome, Verdict, VerifyOptions, verify};
 
-use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{by_tier, corpus, options, secrets, verify_source, whole};
+use veritar_testkit::tarball::{Header, Tarball, octal};
 
 fn corpus_bytes(name: &str) -> Vec<u8> {
     std::fs::read(corpus().join(name)).unwrap()

@@ -4,11 +4,11 @@
 use veritar_core::code::Severity;
 
 use super::{Node, Readers};
-use crate::build::cases::with_checksum;
-use crate::build::depth::{gnu_sparse, with_typeflag};
-use crate::build::tarball::{GNU, Header, Tarball, USTAR, V7, octal};
 use crate::support::rows::read;
 use crate::support::whole;
+use veritar_testkit::cases::with_checksum;
+use veritar_testkit::depth::{gnu_sparse, with_typeflag};
+use veritar_testkit::tarball::{GNU, Header, Tarball, USTAR, V7, octal};
 
 /// An archive, a path in it, and the content that GNU tar, bsdtar and Python restore there.
 struct Case {

@@ -20,9 +20,9 @@ use veritar_core::code::Severity;
 use veritar_verify::{Archive, HashAlgorithms, verify};
 
 use super::{Node, Readers, Restored, Tree, expected_tree};
-use crate::build::tarball::pax_records;
 use crate::support::rows::read;
 use crate::support::{options, secrets, whole};
+use veritar_testkit::tarball::pax_records;
 
 /// Findings about members that overwrite each other. The result then depends on how a program extracts, not on how it
 /// reads the archive.
@@ -411,12 +411,12 @@ fn extension(random: &mut TestRng) -> Piece {
         choose(random, &VALUES.iter().collect::<Vec<_>>()).as_bytes().to_vec()
     };
     let magic = choose(random, &[b"ustar\x0000", b"ustar  \0"]);
-    let header = crate::build::tarball::Header {
+    let header = veritar_testkit::tarball::Header {
         name: b"extension",
-        size: crate::build::tarball::octal(payload.len() as u64),
+        size: veritar_testkit::tarball::octal(payload.len() as u64),
         typeflag,
         magic,
         ..Default::default()
     };
-    crate::build::tarball::Tarball::default().header(&header).content(&payload).0
+    veritar_testkit::tarball::Tarball::default().header(&header).content(&payload).0
 }

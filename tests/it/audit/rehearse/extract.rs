@@ -11,8 +11,8 @@ use veritar_core::{KnownSecrets, Limits};
 use veritar_io::Source;
 use veritar_verify::{Archive, ReadOptions};
 
-use crate::build::tarball::{Header, Tarball, octal};
 use crate::support::{pieces, program, whole};
+use veritar_testkit::tarball::{Header, Tarball, octal};
 
 fn extract_all(source: Box<dyn Source>, target: &Path, limits: &Limits) -> Result<Extracted, ExtractError> {
     let archive = Archive::from_source("archive.tar", source);

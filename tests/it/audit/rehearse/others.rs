@@ -8,12 +8,12 @@ use veritar_core::code;
 use veritar_verify::document::Restored;
 
 use super::{Rehearsals, accept_all, are_static, is_possible, restored};
-use crate::build::products::{self, images, ucp};
-use crate::build::tarball::Tarball;
 use crate::probe::etcd_snapshot::Server;
 use crate::support::engine::Engine;
 use crate::support::launch::text;
 use crate::support::{at, executable};
+use veritar_testkit::products::{self, images, ucp};
+use veritar_testkit::tarball::Tarball;
 
 #[test]
 fn a_snapshot_of_etcd_is_restored_and_compared() {

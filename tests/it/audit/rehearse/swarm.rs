@@ -10,15 +10,15 @@ use veritar_verify::document::Overall;
 
 use super::{Rehearsals, accept_all, is_possible, restored};
 use crate::backup::swarm_live::objects;
-use crate::build::base64;
-use crate::build::raft::{Wal, clear};
-use crate::build::tarball::Tarball;
 use crate::probe::raft::swarm_files;
 use crate::support::engine::Engine;
 use crate::support::launch::text;
 use crate::support::launch::{veritar, wrapper};
 use crate::support::ports::port;
 use crate::support::{at, by_tier, executable};
+use veritar_testkit::base64;
+use veritar_testkit::raft::{Wal, clear};
+use veritar_testkit::tarball::Tarball;
 
 const ENGINE: [&str; 2] = ["dockerd", "containerd"];
 

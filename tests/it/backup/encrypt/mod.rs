@@ -253,7 +253,7 @@ fn encoded_backups_pass_the_verification() {
     let content = std::fs::read(&path).unwrap();
     for compression in COMPRESSIONS {
         for is_encrypted in [false, true] {
-            let passphrases = vec![Secret::new(crate::build::passphrase())];
+            let passphrases = vec![Secret::new(veritar_testkit::passphrase())];
             let encryption = is_encrypted.then(|| Encryption { passphrases, ..Encryption::default() });
             let encoding = ArchiveEncoding { compression, encryption };
             let bytes = encoded(&encoding, &content, 10_240);

@@ -14,7 +14,7 @@ const FILE: &str = "ucp-3.4.5-127.0.0.1-1631549510.tar";
 
 #[test]
 fn removed_after_the_archive_was_published() {
-    for (content, passphrase) in [(archive(), None), (encrypted_archive(), Some(crate::build::passphrase()))] {
+    for (content, passphrase) in [(archive(), None), (encrypted_archive(), Some(veritar_testkit::passphrase()))] {
         let mut setup = Setup::new(&content, no_hook());
         setup.options.passphrase = passphrase.map(Secret::new);
         std::fs::write(setup.ucp_dir.join("other.tar"), "another backup").unwrap();

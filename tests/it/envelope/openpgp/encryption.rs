@@ -12,11 +12,11 @@ use veritar_envelope::{Integrity, TrustPolicy};
 use veritar_io::{MemorySource, SplitSource};
 use veritar_verify::{Archive, Verdict, verify};
 
-use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, encrypt_sed, literal, packet, sed_message};
 use crate::support::by_tier;
 use crate::support::openpgp::{
     Gpg, ReadResult, assert_complete, bytes, corpora, known, noise, read, read_from, read_with_policy, secret,
 };
+use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, encrypt_sed, literal, packet, sed_message};
 
 /// Reads a message with a policy that allows unauthenticated data.
 fn read_unauthenticated(message: &[u8], secrets: &KnownSecrets) -> ReadResult {
@@ -315,7 +315,7 @@ fn sed_is_an_error_unless_it_is_allowed() {
 fn sed_messages_are_inconclusive_and_damage_in_them_fails() {
     let Some(gpg) = Gpg::start() else { return };
     let tar = std::fs::read(crate::support::corpus().join("good/dtr-2.9.4-metadata.tar")).unwrap();
-    let good = crate::build::gzip(&tar);
+    let good = veritar_testkit::gzip(&tar);
     let mut damaged = good.clone();
     let at = damaged.len() - 6;
     damaged[at] ^= 1;
@@ -434,14 +434,14 @@ fn reports_of_forged_messages_do_not_depend_on_their_content() {
         [packets, packet(60, &vec![0; rest])].concat()
     };
     let contents = [
-        padded(literal(&crate::build::gzip(&dtr))),
+        padded(literal(&veritar_testkit::gzip(&dtr))),
         padded(literal(&dtr[..1_000])),
         padded(literal(b"")),
         padded(packet(8, &[&[1][..], &[0x4B; 300]].concat())),
         padded(packet(11, &[0; 3])),
         noise(bytes),
     ];
-    let passphrase = crate::build::passphrase();
+    let passphrase = veritar_testkit::passphrase();
     for (format, mode) in [(AeadFormat::Seipd2, 2), (AeadFormat::Gnupg, 2), (AeadFormat::Seipd2, 3)] {
         for at in [60, 1_100, usize::MAX] {
             let mut results = Vec::new();

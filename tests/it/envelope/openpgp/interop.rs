@@ -280,9 +280,9 @@ fn finds_session_keys_of_sequoia() {
 #[test]
 fn reads_unusual_armor_as_gpg_does() {
     let plain = b"What is inside of the armor, long enough for more than one line of it, as most things are.";
-    let armored = STANDARD.encode(crate::build::openpgp_encrypted::literal(plain));
+    let armored = STANDARD.encode(veritar_testkit::openpgp_encrypted::literal(plain));
     let lines: Vec<&str> = armored.as_bytes().chunks(64).map(|line| std::str::from_utf8(line).unwrap()).collect();
-    let crc = crc24(&crate::build::openpgp_encrypted::literal(plain)).to_be_bytes();
+    let crc = crc24(&veritar_testkit::openpgp_encrypted::literal(plain)).to_be_bytes();
     let sum = STANDARD.encode(&crc[1..]);
     let (begin, end, data) = ("-----BEGIN PGP MESSAGE-----", "-----END PGP MESSAGE-----", lines.join("\n"));
     let (first, rest) = data.split_at(10);

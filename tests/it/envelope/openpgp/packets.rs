@@ -11,10 +11,10 @@ use sequoia_openpgp::serialize::stream::{Encryptor, LiteralWriter, Message};
 use veritar_core::KnownSecrets;
 use veritar_core::code::Severity;
 
-use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal, packet};
 use crate::envelope::openpgp::signatures::{cert, generate};
 use crate::support::openpgp::{ReadResult, assert_complete, known, noise, read, secret};
 use crate::support::program;
+use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal, packet};
 
 /// Ignorable packets: padding, a marker, packets for private use, and an unknown one that is not critical.
 fn ignorable() -> Vec<Vec<u8>> {

@@ -121,7 +121,7 @@ fn tells_good_bad_and_unknown_signatures_apart() {
     let bad = read_verifying(&changed, &secret(), &[public(&alice)]);
     assert_eq!(signatures(&bad), [BAD], "{:?}", bad.report);
     assert!(message_of(&bad, BAD.0).contains("does not match the content"));
-    let unsigned = crate::build::openpgp_encrypted::literal(&plain);
+    let unsigned = veritar_testkit::openpgp_encrypted::literal(&plain);
     let none = read_verifying(&unsigned, &secret(), &[public(&alice)]);
     // Whether that is an error depends on the other layers and on signatures beside the file.
     assert_eq!(signatures(&none), []);

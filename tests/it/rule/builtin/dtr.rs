@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use veritar_verify::Verdict;
 
-use crate::build::products::{Member, dtr};
 use crate::rule::builtin::ucp::codes;
 use crate::support::members::verify;
+use veritar_testkit::products::{Member, dtr};
 
 /// Removes the rows of a table that `is_lost` selects by their position, and numbers the others again.
 fn lose(members: &mut Vec<Member>, table: &str, is_lost: fn(usize) -> bool) {

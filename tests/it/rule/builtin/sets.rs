@@ -7,20 +7,20 @@ use veritar_core::code::Severity;
 use veritar_rule::{CoverageStatus, built_in_rules, find_built_in};
 use veritar_verify::{Archive, Outcome, Verdict};
 
-use crate::build::gzip;
-use crate::build::products::{
-    self, Member, containers, databases, dtr, duplicity, images, pack, successors, swarm, ucp,
-};
-use crate::build::raft::{Wal, snapshot};
 use crate::support::members::{add, each, put, rename, verify, without};
 use crate::support::{is_nightly, options, secrets, verify_file, verify_source, whole};
+use veritar_testkit::gzip;
+use veritar_testkit::products::{
+    self, Member, containers, databases, dtr, duplicity, images, pack, successors, swarm, ucp,
+};
+use veritar_testkit::raft::{Wal, snapshot};
 
 /// Generates the members of an archive.
 pub type Good = fn() -> Vec<Member>;
 
 /// For each set, an archive without errors. Only the directory of a worker always has one.
 pub const GOOD: &[(&str, Good)] = &[
-    ("bbolt", || vec![Member::file("snapshot.db", crate::build::bbolt::sample(), 0o600, products::TIME)]),
+    ("bbolt", || vec![Member::file("snapshot.db", veritar_testkit::bbolt::sample(), 0o600, products::TIME)]),
     ("docker-archive", containers::docker_archive),
     ("docker-save", containers::docker_save),
     ("etcd-backup-restore", containers::etcd_backup_restore),

@@ -1,9 +1,9 @@
 //! Swarm backups with files that the engine renews, or does not read.
 
-use crate::build::products::swarm;
-use crate::build::raft::Wal;
 use crate::rule::builtin::ucp::codes;
 use crate::support::members::{add, put, verify};
+use veritar_testkit::products::swarm;
+use veritar_testkit::raft::Wal;
 
 /// As `probe::swarm_damage_live::certificates_and_snapshots_decide_as_in_the_engine` shows. The restore is in 2030.
 #[test]

@@ -6,10 +6,10 @@ use veritar_core::Finding;
 use veritar_core::code::Severity;
 use veritar_verify::Verdict;
 
-use crate::build::bbolt::{Element, database, freelist, inline_bucket, leaf, pair};
-use crate::build::products::{self, Member, ucp};
 use crate::probe::etcd_snapshot::{etcd_buckets, pages_of_etcd, put as change, with_digest};
 use crate::support::members::{add, put, rename, verify, without};
+use veritar_testkit::bbolt::{Element, database, freelist, inline_bucket, leaf, pair};
+use veritar_testkit::products::{self, Member, ucp};
 
 /// Codes of all findings except `rule/not-encrypted`.
 pub fn codes(members: &[Member]) -> Vec<&'static str> {

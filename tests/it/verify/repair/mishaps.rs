@@ -7,12 +7,12 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::{GPG, REPAIR, folder, small_tar};
-use crate::build::mangled::crlf;
-use crate::build::tarball::Tarball;
 use crate::support::launch::veritar;
 use crate::support::random::Random;
 use crate::support::{at, by_tier, program, root};
 use crate::verify::parity::{Folder, noise};
+use veritar_testkit::mangled::crlf;
+use veritar_testkit::tarball::Tarball;
 
 fn has_programs(test: &str, names: &[&str]) -> bool {
     names.iter().all(|name| program(test, name))

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use sha2::{Digest as _, Sha256};
 
 use crate::archive::salvage::{MEMBERS, archive};
-use crate::build::openpgp::{Chunks, Message};
-use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
-use crate::build::products::images::hex;
-use crate::build::tarball::Tarball;
 use crate::support::{by_tier, program};
 use crate::verify::parity::{Folder, noise};
+use veritar_testkit::openpgp::{Chunks, Message};
+use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
+use veritar_testkit::products::images::hex;
+use veritar_testkit::tarball::Tarball;
 
 const PASSPHRASE: &[u8] = b"twelve or more";
 const GPG: &str =

@@ -9,12 +9,12 @@ use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder};
 
 use super::PASSPHRASE;
-use crate::build::mangled::crlf;
-use crate::build::openpgp::{Chunks, Message};
-use crate::build::openpgp_encrypted::{AeadFormat, AeadMessage, literal, packet};
-use crate::build::tarball::Tarball;
 use crate::support::program;
 use crate::support::random::Random;
+use veritar_testkit::mangled::crlf;
+use veritar_testkit::openpgp::{Chunks, Message};
+use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal, packet};
+use veritar_testkit::tarball::Tarball;
 
 pub type Members = BTreeMap<String, Vec<u8>>;
 

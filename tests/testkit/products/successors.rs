@@ -2,7 +2,7 @@
 
 use super::databases::{CONTROL_LAYOUTS, SQL_DUMP, control_file};
 use super::{Member, TIME, containers, images, pack, ucp};
-use crate::build::gzip;
+use crate::gzip;
 
 fn file(name: &str, content: impl AsRef<[u8]>) -> Member {
     Member::file(name, content, 0o600, TIME)

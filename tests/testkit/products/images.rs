@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use sha2::{Digest, Sha256};
 
 use super::{Member, TIME};
-use crate::build::tarball::Tarball;
+use crate::tarball::Tarball;
 
 /// The path in the volume of DTR.
 pub const VOLUME: &str = "dtr-registry-1a2b3c4d5e6f/_data/";
@@ -79,7 +79,7 @@ fn image(repository: &'static str, tag: &'static str, layers: &[&str]) -> Image 
         "{{\"architecture\":\"amd64\",\"os\":\"linux\",\"config\":{{\"Cmd\":[\"/{tag}\"]}},\"rootfs\":{{\"type\":\"layers\",\"diff_ids\":[{}]}}}}",
         diff_ids.join(",")
     );
-    let layers = tars.iter().map(|tar| crate::build::gzip(tar)).collect();
+    let layers = tars.iter().map(|tar| crate::gzip(tar)).collect();
     Image::new(repository, tag, layers, blob(config.into_bytes(), CONFIG))
 }
 

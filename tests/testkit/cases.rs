@@ -24,7 +24,7 @@ pub fn all() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 pub(super) fn kept(name: &str) -> Vec<u8> {
-    std::fs::read(crate::support::corpus().join("kept").join(name)).unwrap()
+    std::fs::read(crate::corpus().join("kept").join(name)).unwrap()
 }
 
 fn go_message(passphrase: &[u8]) -> Message<'_> {
@@ -211,10 +211,7 @@ fn incomplete_backups() -> Vec<(&'static str, Vec<u8>)> {
             database[512..].fill(0);
             database
         }),
-        (
-            "bad/shop-cut.pgdump",
-            std::fs::read(crate::support::corpus().join("kept/shop.pgdump")).unwrap()[..1900].to_vec(),
-        ),
+        ("bad/shop-cut.pgdump", std::fs::read(crate::corpus().join("kept/shop.pgdump")).unwrap()[..1900].to_vec()),
         ("bad/shop-cut.sql", {
             let (before, _) = products::databases::SQL_DUMP.split_once("2\t").unwrap();
             before.as_bytes().to_vec()

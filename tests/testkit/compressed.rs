@@ -18,7 +18,7 @@ const LOG: &[u8] = b"INFO[0003] Operation completed\n";
 
 /// The metadata archive, compressed by a program.
 pub fn kept(suffix: &str) -> Vec<u8> {
-    std::fs::read(crate::support::corpus().join(format!("kept/dtr-2.9.4-metadata{suffix}"))).unwrap()
+    std::fs::read(crate::corpus().join(format!("kept/dtr-2.9.4-metadata{suffix}"))).unwrap()
 }
 
 fn cut(bytes: &[u8]) -> Vec<u8> {

@@ -9,9 +9,9 @@ use sha2::{Digest, Sha256};
 use super::databases::SQL_DUMP;
 use super::images::{self, hex};
 use super::{Member, TIME, ucp};
-use crate::build::gzip;
-use crate::build::raft::Wal;
-use crate::build::tarball::Tarball;
+use crate::gzip;
+use crate::raft::Wal;
+use crate::tarball::Tarball;
 
 fn file(name: &str, content: impl AsRef<[u8]>) -> Member {
     Member::file(name, content, 0o600, TIME)

@@ -4,8 +4,8 @@ use sha1::{Digest as _, Sha1};
 
 use super::images::hex;
 use super::{Member, TIME};
-use crate::build::gzip;
-use crate::build::tarball::Tarball;
+use crate::gzip;
+use crate::tarball::Tarball;
 
 /// The names of a full set and of the two incremental sets after it.
 pub const FULL: &str = "full.20261201T020000Z";

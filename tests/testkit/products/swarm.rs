@@ -5,12 +5,12 @@ use std::io::Read;
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 
 use super::Member;
-use crate::support::used_bytes;
+use crate::used_bytes;
 
 /// The members of an archive in `corpus/kept`, moved to `swarm/`. Most of the zeros after the last log record are
 /// removed: etcd never reads them.
 fn kept(name: &str) -> Vec<Member> {
-    let packed = crate::build::cases::kept(name);
+    let packed = crate::cases::kept(name);
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(&packed[..]));
     let mut members = Vec::new();
     for entry in archive.entries().unwrap() {

@@ -180,7 +180,7 @@ pub fn dtr_2_0_0() -> Vec<Member> {
     for member in &mut members {
         let row = member.name.contains("/rethink/");
         if let (true, Some(content)) = (row, &mut member.content) {
-            *content = crate::build::base64(content).into_bytes();
+            *content = crate::base64(content).into_bytes();
         }
         member.name = member.name.replace("dtr-backup-v2.0.0/", "dtr-backup/");
     }
