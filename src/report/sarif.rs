@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped_message, hex};
+use veritar_io::ObjectUrl;
 use veritar_verify::document::{ArchiveRecord, TOOL_NAME};
 
 use crate::json::write_json;
@@ -178,6 +179,12 @@ fn archive_results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Va
 
 /// Returns the URI of an archive. The URI is relative if the archive is inside the current directory.
 fn archive_uri(source: &str, run: &VerificationRun<'_>) -> String {
+    if let Some(Ok(url)) = ObjectUrl::parse(source)
+        && let Some((scheme, rest)) = source.split_once("://")
+    {
+        // A web address is already percent-encoded, but the key of an object is not.
+        return if url.is_web() { source.to_owned() } else { format!("{scheme}://{}", percent_encode(rest)) };
+    }
     match run.path_in_directory(source) {
         Some(relative_path) => percent_encode(&relative_path),
         None if source.starts_with('/') => format!("file://{}", percent_encode(source)),

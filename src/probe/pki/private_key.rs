@@ -155,7 +155,12 @@ fn parse_wrapped_key(
             Ok(PrivateKey { algorithm: Some(name), ..PrivateKey::new("PKCS#8", unavailable) })
         }
     };
-    parsed.map_err(|error| error.shifted(key.content_offset()))
+
+    // The offsets so far are relative to the inner key.
+    let shift = |error: DerError| error.shifted(key.content_offset());
+    let mut parsed = parsed.map_err(shift)?;
+    parsed.inconsistencies = parsed.inconsistencies.into_iter().map(shift).collect();
+    Ok(parsed)
 }
 
 /// Returns the SEQUENCE that fills `key`. Its offsets are relative to the content of `key`.
