@@ -36,6 +36,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     settings: &[
         ("syntax", "`json` (the default) or `yaml`, of which the first document counts"),
         ("required", "pointers (RFC 6901) to values that must exist and not be null"),
+        ("not-empty", "pointers to values that must exist and be neither null, false nor empty"),
         ("object", "`required`: the document must be an object with at least one member"),
         ("facts", "`NAME=POINTER` reports the value as fact NAME"),
         ("schemes", "the same for the scheme of a URL, which may contain a password"),
@@ -74,8 +75,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
 enum Purpose {
     /// The value is the whole document, which must be an object.
     Object,
-    /// The value must exist. `index` is the position of `pointer` in the setting `required`.
-    Required { index: usize, pointer: String },
+    /// The value must exist. `index` tells it from the other required values.
+    Required { index: usize, pointer: String, may_be_empty: bool },
     /// The value is reported as the fact with this name.
     Fact(String),
     /// The value is a URL, whose scheme is reported as the fact with this name.
@@ -138,8 +139,11 @@ impl Query {
         let mut query = Self::default();
         let values = |name: &str| settings.get(name).map(Vec::as_slice).unwrap_or_default();
 
-        for (index, text) in values("required").iter().enumerate() {
-            query.add(parse_single(text)?, Purpose::Required { index, pointer: text.clone() });
+        for (setting, may_be_empty) in [("required", true), ("not-empty", false)] {
+            for text in values(setting) {
+                let index = query.purposes.len();
+                query.add(parse_single(text)?, Purpose::Required { index, pointer: text.clone(), may_be_empty });
+            }
         }
         if has_word(settings, "object", "required")? {
             query.add(JsonPointer::parse("")?, Purpose::Object);
@@ -329,8 +333,12 @@ impl FoundValues {
     fn add(&mut self, purpose: &Purpose, positions: &[usize], value: JsonValue<'_>) {
         match purpose {
             Purpose::Object => self.has_members = matches!(value, JsonValue::Object(1..)),
-            Purpose::Required { index, .. } if value != JsonValue::Null => self.required.push(*index),
-            Purpose::Required { .. } => {}
+            Purpose::Required { index, may_be_empty, .. } => {
+                let is_missing = if *may_be_empty { value == JsonValue::Null } else { value.is_empty() };
+                if !is_missing {
+                    self.required.push(*index);
+                }
+            }
             Purpose::Fact(name) => {
                 if let Some(text) = self.text(value) {
                     self.facts.push((name.clone(), text));
@@ -470,7 +478,7 @@ fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
         result.add_fault(&code::JSON_EMPTY, None, "JSON document has no content: expected an object with members");
     }
     for purpose in &query.purposes {
-        if let Purpose::Required { index, pointer } = purpose
+        if let Purpose::Required { index, pointer, .. } = purpose
             && !found.required.contains(index)
         {
             let message = format!("no value at {}", escaped_short(pointer.as_bytes()));

@@ -200,6 +200,11 @@ fn pointers_match_as_in_rfc_6901() {
     assert_eq!(codes(&result), ["json/member-missing"; 7]);
     // Null counts as missing, an empty value does not.
     assert_eq!(codes(&json(b"null", &[("required", &[""])])), ["json/member-missing"]);
+    for (value, faults) in [(r#""""#, 1), ("[]", 1), ("{}", 1), ("null", 1), (r#""key""#, 0), (r#"["key"]"#, 0)] {
+        let result =
+            json(format!(r#"{{"a":{value},"b":""}}"#).as_bytes(), &[("required", &["/b"]), ("not-empty", &["/a"])]);
+        assert_eq!(codes(&result), vec!["json/member-missing"; faults], "{value}");
+    }
     assert_eq!(
         codes(&json(br#"{"a":"","b":[],"c":false,"d":null}"#, &[("required", &["", "/a", "/b", "/c", "/d"])])),
         ["json/member-missing"]
