@@ -2,9 +2,14 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! A Docker Enterprise cluster is backed up in up to four *parts* (see [`PartKind`]): Swarm, its management layer UCP,
-//! the metadata of its registry DTR, and the images in that registry. A *record* is the JSON report on a verified
-//! archive.
+//! A Docker Enterprise cluster is backed up in up to four *parts* (see [`PartKind`]):
+//!
+//! 1. Swarm, which runs the containers.
+//! 2. UCP (Universal Control Plane), the management layer on top of Swarm.
+//! 3. The metadata of DTR (Docker Trusted Registry), the cluster's image registry.
+//! 4. The images in that registry.
+//!
+//! A *record* is the JSON report on a verified archive.
 //!
 //! [`audit()`] reads only records, so the archives can be verified in advance or on other machines. It sorts the
 //! records by cluster, selects the newest archive of each part, and returns an [`Audit`] with one [`BackupSet`] and one

@@ -55,8 +55,8 @@ impl AuditedArchive for ArchiveRecord {
             return None;
         }
 
-        // A receipt names its product with a word that file names also use, such as `swarm` or `images`. `of_product`
-        // would not recognise `images`, so both are looked up with `of_file_name`.
+        // A receipt names its product with a word that file names also use, such as `swarm` or `images`. That word is
+        // therefore looked up like a file name. `of_product` would not recognise `images`.
         let from_receipt = self.receipt.as_ref().and_then(|receipt| PartKind::of_file_name(&receipt.product));
         from_receipt.or_else(|| PartKind::of_file_name(self.file_name()))
     }
@@ -98,8 +98,8 @@ pub fn time_in_name(name: &str) -> Option<Timestamp> {
 /// Parses the time in a file name. It is either seconds since 1970, or a date such as `2026-12-21` or `20261221` with
 /// an optional time such as `T0315` or `_03-15-00`. A date is interpreted as UTC.
 ///
-/// Ten digits inside a hexadecimal word are ambiguous: `1234567890ab` is an ID, but `db1631549510` contains a time.
-/// Such digits are therefore used only if the name states no other time.
+/// Ten digits inside a hexadecimal word may be part of an ID, as in `1234567890ab`, or a time, as in `db1631549510`.
+/// The two cases cannot be told apart, so such digits are used only if the name states no other time.
 pub(crate) fn date_in(name: &str) -> Option<StatedTime> {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
     let epoch_outside_ids = words.filter(|word| !is_hexadecimal_id(word)).find_map(epoch_in);

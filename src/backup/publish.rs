@@ -314,11 +314,13 @@ pub trait Unpublished: Debug + Send {
         Ok(())
     }
 
-    /// Keeps the file as `NAME.failed` and `report` as `NAME.failed.json`, and returns the path of the archive. A
-    /// number is added if these names are taken.
+    /// Keeps the archive as `NAME.failed` and `report` as `NAME.failed.json`. A number is added if these names are
+    /// taken.
     ///
-    /// In an object store, or if the disk has no space for the report, the archive is removed and only the report is
-    /// kept.
+    /// The result depends on the target:
+    /// - On a disk, it is the path of the kept archive, or `None` if the archive has already been published.
+    /// - In an object store, or on a disk without space for the report, the archive is removed and only the report is
+    ///   kept. The result is then the path of the report.
     ///
     /// # Errors
     /// Fails if a file cannot be renamed, written or removed.
@@ -364,7 +366,8 @@ pub fn write_refusal_report(mut receipt: Receipt, target: &Target, required_moun
 /// Writes the report on a failed archive under the first free name, and returns its path.
 fn keep_report(files: &dyn Files, name: &str, report: &[u8]) -> Result<PathBuf, PublishError> {
     for number in 1..=MAX_FAILED_ARCHIVES {
-        // The report must not end up next to an archive that it does not describe.
+        // If an earlier run has left `NAME.failed`, a new `NAME.failed.json` would seem to describe that archive. Its
+        // number is therefore skipped.
         if files.exists(&names::failed(name, number))? {
             continue;
         }

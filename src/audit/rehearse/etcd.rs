@@ -57,7 +57,8 @@ pub(super) fn rehearse(
 ) -> Result<(), Failure> {
     check_programs()?;
     let work = context.options.work_dir()?;
-    // A bare snapshot is read like an archive with one member.
+    // The backup can be the snapshot file itself, without a tar around it. Such a file is read like an archive with one
+    // member, whose path has no directory.
     let select = |path: &[u8]| Ok(if path.contains(&b'/') { None } else { Some(SNAPSHOT.into()) });
     rehearsal.step("extract", || context.extract(archive, &work, "data", select))?;
     restore(&work.path().join("data").join(SNAPSHOT), &work, context.options, rehearsal)

@@ -104,20 +104,21 @@ fn find_engine(options: &RehearsalOptions, written_by: Option<&str>) -> Result<(
         programs.retain(|path| seen.insert(path.clone()));
     }
 
-    let mut best: Result<(PathBuf, String), Failure> = Err(not_possible("dockerd cannot be read"));
+    let mut best: Option<(PathBuf, String)> = None;
+    let mut last_failure = None;
     for program in programs {
-        // An engine that fails to run is skipped. Its error is returned only if no engine runs.
-        let found = engine_version(&program, options).map(|version| (program, version));
-        let is_better = match (&best, &found) {
-            (Ok((_, known)), Ok((_, version))) => version_fit(version, written_by) > version_fit(known, written_by),
-            (Ok(_), Err(_)) => false,
-            (Err(_), _) => true,
-        };
-        if is_better {
-            best = found;
+        match engine_version(&program, options) {
+            Ok(version) => {
+                let fit = version_fit(&version, written_by);
+                if best.as_ref().is_none_or(|(_, best_version)| fit > version_fit(best_version, written_by)) {
+                    best = Some((program, version));
+                }
+            }
+            Err(failure) => last_failure = Some(failure),
         }
     }
-    best
+    // An engine that fails to run matters only if no other engine runs.
+    best.ok_or_else(|| last_failure.unwrap_or_else(|| not_possible("dockerd cannot be read")))
 }
 
 /// How well the version of an engine fits a backup, from worst to best.

@@ -107,7 +107,8 @@ fn check_certificate(directory: &Path, rehearsal: &mut Rehearsal) {
 /// Returns the name of the container that a member describes, such as `ucp-proxy` for `ucp-proxy.json`. The backup has
 /// such a file for each running container.
 ///
-/// A name with dots belongs to a Swarm service. It is left out, because a restore gives that container a new name.
+/// Returns `None` for the containers of Swarm services, whose names have dots, as in `ucp-agent.NODE.TASK`. Swarm gives
+/// them new names after a restore, so the old names cannot be expected there.
 fn container(member: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(member).ok()?.strip_suffix(".json")?;
     (name.starts_with("ucp-") && !name.contains('.')).then(|| name.to_owned())

@@ -38,7 +38,10 @@ struct DockerVolume {
     options: Option<std::collections::BTreeMap<String, String>>,
 }
 
-/// Finds the storage in `volume`. If no volume is given, the volume of the replica is used.
+/// Finds the storage of the images, given the user's choice of `volume` and `replica`.
+///
+/// Without `volume`, the replica's volume is used. Without `replica`, its ID is taken from the name of the volume. If
+/// both are missing, the replica that runs on this node is used.
 pub(super) fn find(
     docker: &Command,
     volume: Option<&str>,
@@ -53,26 +56,14 @@ pub(super) fn find(
     }
 
     let engine = Engine { docker, context };
-    let known_replica = replica.or_else(|| volume.and_then(replica_of));
-    let replica = match (known_replica, volume) {
-        (Some(replica), _) => replica.to_owned(),
+    match (replica.or_else(|| volume.and_then(replica_of)), volume) {
+        (Some(replica), _) => engine.replica_storage(replica, volume),
+        (None, None) => engine.replica_storage(&engine.find_replica()?, None),
+        // The volume does not belong to a replica, so the archive is named after the volume.
         (None, Some(volume)) => {
-            return Ok(Storage { owner: volume.to_owned(), series: series_name(volume), ..engine.storage(volume)? });
+            Ok(Storage { owner: volume.to_owned(), series: series_name(volume), ..engine.storage(volume)? })
         }
-        (None, None) => engine.find_replica()?,
-    };
-    let registry = engine.registry(&replica)?;
-    let volume = match volume {
-        Some(volume) => volume.to_owned(),
-        None => engine.find_volume(&replica, registry.as_ref())?,
-    };
-
-    let mut storage = engine.storage(&volume)?;
-    storage.version = registry.as_ref().and_then(registry_version).map(|version| version.to_string());
-    storage.facts.push(("replica", replica.clone()));
-    storage.series = series_name(&volume);
-    storage.owner = replica;
-    Ok(storage)
+    }
 }
 
 struct Engine<'a> {
@@ -81,6 +72,22 @@ struct Engine<'a> {
 }
 
 impl Engine<'_> {
+    /// Finds the storage of a replica. `volume` is the replica's volume, if the user has named it.
+    fn replica_storage(&self, replica: &str, volume: Option<&str>) -> Result<Storage, BackupError> {
+        let registry = self.registry(replica)?;
+        let volume = match volume {
+            Some(volume) => volume.to_owned(),
+            None => self.find_volume(replica, registry.as_ref())?,
+        };
+
+        let mut storage = self.storage(&volume)?;
+        storage.version = registry.as_ref().and_then(registry_version).map(|version| version.to_string());
+        storage.facts.push(("replica", replica.to_owned()));
+        storage.series = series_name(&volume);
+        replica.clone_into(&mut storage.owner);
+        Ok(storage)
+    }
+
     /// Returns the ID of the replica on this node.
     fn find_replica(&self) -> Result<String, BackupError> {
         let containers = container_names(self.docker, "dtr-rethink", ContainerScope::Running, self.context)?;

@@ -36,7 +36,8 @@ pub(super) fn join_series(
         }
     }
 
-    // A shared series belongs to no machine, so the receipt does not name one.
+    // A series normally belongs to the machine that writes it. A *shared* series, such as one named with `--series`,
+    // may be continued by any machine, so its receipts name no machine.
     let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
     receipt.inherit_sizes(&series.receipts);

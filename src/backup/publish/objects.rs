@@ -27,8 +27,8 @@ use super::{
 /// A reservation that is older than this is assumed to belong to a run that has ended.
 const MAX_UPLOAD_SECONDS: i64 = 7 * 86_400;
 
-/// A file that needs random access is buffered before its upload. Above this size, the buffer moves from memory to a
-/// temporary file.
+/// An upload must be written from start to end, but the writer of a file may need to seek. `write_large` therefore
+/// collects the whole file first: in memory up to this size, and in a temporary file beyond it.
 const MAX_SPOOLED_BYTES: usize = 128 << 20;
 
 /// The objects under one prefix, treated as a directory.

@@ -18,7 +18,8 @@ use super::reader::{DatabaseReader, PageInfo, PageType};
 use super::{Database, KeySummary, TrackedBucket};
 use crate::result::ProbeResult;
 
-/// The reader files the values that are directly in a page under this ID, because it cannot know their bucket.
+/// The reader stores tracked values under their page and the ID of the inline bucket that contains them. It uses this
+/// ID for the values outside any inline bucket, because a page does not say which bucket it belongs to.
 const NOT_INLINE: u8 = 0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -119,7 +120,8 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
                     let message = format!("page {number}: keys do not follow those of the previous page");
                     self.fault(&code::BBOLT_TREE, number, message);
                 }
-                // The page after a branch is its first child, which starts with the same key as the branch.
+                // The next page that is visited must not start below `previous_key`. For a branch, that page is its
+                // first child, which starts with the branch's first key rather than after its last one.
                 previous_key = if page.page_type == PageType::Leaf { page.last_key } else { page.first_key };
             }
 
@@ -173,15 +175,16 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         }
     }
 
-    /// Keeps the tracked values that the bucket `id` has in `page`. The reader has filed them under `parsed_id`, which
-    /// is `id` for an inline bucket and [`NOT_INLINE`] otherwise.
-    fn keep_values(&mut self, page: u32, parsed_id: u8, id: u8) {
-        if id == 0 {
+    /// Copies tracked values of `page` to the result, and assigns them to the bucket `bucket_id`. `inline_id` selects
+    /// the values: either those of one inline bucket in the page, or with [`NOT_INLINE`] the page's own values.
+    fn keep_values(&mut self, page: u32, inline_id: u8, bucket_id: u8) {
+        let is_tracked = bucket_id > 0;
+        if !is_tracked {
             return;
         }
-        let Some(values) = self.reader.values.get(&(page, parsed_id)) else { return };
+        let Some(values) = self.reader.values.get(&(page, inline_id)) else { return };
         for value in values {
-            self.database.values.push(TrackedValue { bucket: id, ..value.clone() });
+            self.database.values.push(TrackedValue { bucket: bucket_id, ..value.clone() });
         }
     }
 

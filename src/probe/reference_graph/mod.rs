@@ -27,7 +27,7 @@ use crate::registry;
 use crate::result::ContentFault;
 use first_problems::KeptProblem;
 use images::Images;
-use search::{EdgeId, Problem, ReferenceSearch};
+use search::{EdgeId, Problem, ReferenceSearch, SearchResult};
 use texts::{TextId, Texts};
 
 /// Long texts count towards the limit once for each piece of this length.
@@ -57,7 +57,7 @@ pub struct ReferenceGraph {
     edges: Vec<Edge>,
     /// The names that are linked into a scope, each encoded by [`link_key`].
     links: Vec<u64>,
-    /// The path and the name of each member that redefines a name that must be unique.
+    /// Some names must be unique. If a member defines such a name again, the member's path and the name are added here.
     duplicates: Vec<(TextId, TextId)>,
     /// The number of the latest change that any full backup contains.
     full_up_to: u64,
@@ -124,8 +124,8 @@ pub struct BrokenReference {
     pub severity: Option<Severity>,
     /// How many references have this problem.
     pub count: u64,
-    /// Whether another reference with the same role leads to a defined name. If so, veritar evidently interprets such
-    /// references correctly.
+    /// Whether another reference with the same role leads to a defined name, for example if another `layer` was found.
+    /// If all references with a role are broken, the cause may be a rule that misreads the format, rather than damage.
     pub is_role_confirmed: bool,
     /// Number of later problems of the same kind and severity that are not returned.
     pub further: u64,
@@ -338,7 +338,7 @@ impl ReferenceGraph {
         let limit = self.limit;
         let search_result =
             if self.is_limit_reached { None } else { ReferenceSearch::new(&mut self, max_problems).find_problems() };
-        let Some((problems, followed_by)) = search_result else {
+        let Some(SearchResult { problems, needed_names }) = search_result else {
             let message =
                 format!("references not checked: more than {limit} names and references; raise --limit references=N");
             return Err(unchecked(message));
@@ -348,8 +348,7 @@ impl ReferenceGraph {
         let mut broken: Vec<BrokenReference> =
             problems.iter().filter_map(|problem| self.broken_reference(problem)).collect();
         broken.extend(self.report_duplicates(max_problems));
-        let is_followed = |name| followed_by.get(to_usize(name)).is_some_and(|scope_number| *scope_number > 0);
-        broken.extend(self.report_images(image_problems, is_followed, max_problems));
+        broken.extend(self.report_images(image_problems, |name| needed_names.contains(name), max_problems));
         Ok(broken)
     }
 

@@ -65,6 +65,24 @@ impl Demand {
     }
 }
 
+pub(super) struct SearchResult<'g> {
+    /// The first problems of each kind.
+    pub(super) problems: FirstProblems<'g>,
+    pub(super) needed_names: NeededNames,
+}
+
+/// The names that a needed reference leads to.
+pub(super) struct NeededNames {
+    /// See [`ReferenceSearch::followed_by`].
+    followed_by: Vec<u32>,
+}
+
+impl NeededNames {
+    pub(super) fn contains(&self, name: NameId) -> bool {
+        self.followed_by.get(to_usize(name)).is_some_and(|scope_number| *scope_number > 0)
+    }
+}
+
 pub(super) struct ReferenceSearch<'g> {
     graph: &'g ReferenceGraph,
     /// For each name, the index of its first outgoing edge. Edges are sorted by parent, so the edges of a name end
@@ -105,9 +123,8 @@ impl<'g> ReferenceSearch<'g> {
         }
     }
 
-    /// Returns the first problems of each kind, and `followed_by`, which is above 0 for every name that is needed.
-    /// Returns `None` if the search takes more steps than the limit allows.
-    pub(super) fn find_problems(mut self) -> Option<(FirstProblems<'g>, Vec<u32>)> {
+    /// Runs the search. Returns `None` if the search takes more steps than the limit allows.
+    pub(super) fn find_problems(mut self) -> Option<SearchResult<'g>> {
         // The parent of a root is `NONE`, the highest ID. The roots are therefore the last edges, sorted by scope.
         let mut next = self.first_edges.last().copied().unwrap_or_default();
         let roots = self.graph.edges.get(to_usize(next)..).unwrap_or_default();
@@ -126,7 +143,7 @@ impl<'g> ReferenceSearch<'g> {
             }
         }
         self.add_problems(broken);
-        Some((self.problems, self.followed_by))
+        Some(SearchResult { problems: self.problems, needed_names: NeededNames { followed_by: self.followed_by } })
     }
 
     /// Returns the references that have `name` as their parent.

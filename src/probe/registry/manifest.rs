@@ -54,8 +54,8 @@ const CONFIG_TYPES: &[&str] =
     &["application/vnd.docker.container.image.v1+json", "application/vnd.oci.image.config.v1+json"];
 const ARTIFACT_TYPE: &str = "application/vnd.oci.artifact.manifest.v1+json";
 
-/// The media type of an uncompressed layer. containerd trusts it, and fails on a layer that is compressed after all.
-/// Layers of this type are therefore recorded in `declared_uncompressed`.
+/// The media type of an uncompressed layer. containerd does not decompress a layer of this type, so it fails if the
+/// layer is in fact compressed. Such layers are listed in `declared_uncompressed`, so that this can be checked later.
 const PLAIN_LAYER_TYPE: &str = "application/vnd.oci.image.layer.v1.tar";
 
 /// Longer digests and media types are ignored.
@@ -174,6 +174,7 @@ fn fields() -> Vec<(JsonPointer, Field)> {
 }
 
 impl Manifest {
+    /// Stores the value of a field. `indices` has one position for each step of the path to the value.
     fn set(&mut self, field: Field, indices: &[usize], value: JsonValue<'_>) {
         match (field, value) {
             (Field::SchemaVersion, JsonValue::Number(version)) => self.schema_version = Some(version.to_owned()),
@@ -182,6 +183,7 @@ impl Manifest {
             (Field::List(index), JsonValue::Array(_)) => drop(self.lists.insert(index, true)),
             (Field::List(index), value) if value != JsonValue::Null => drop(self.lists.insert(index, false)),
             (Field::Descriptor(list, field), value) => {
+                // In a path such as `/layers/3/digest`, the second step is the descriptor's position in its list.
                 let position = if list.is_some() { indices.get(1).copied().unwrap_or(0) } else { 0 };
                 self.descriptors.entry((list, position)).or_default().set(field, value);
             }
@@ -211,8 +213,10 @@ impl Manifest {
         }
     }
 
-    /// Returns the parts of the container image that this manifest describes. Returns `None` for charts, signatures,
-    /// attestations and caches, which have no tar layers or another type of configuration.
+    /// Returns the configuration and the layers of the container image that this manifest describes.
+    ///
+    /// Returns `None` if it describes something else, such as a Helm chart, a signature or a build cache. Those are
+    /// recognized in two ways: their configuration has another media type, or none of their layers is a tar.
     fn container_image(&self, needed_by: NeededBy) -> Option<ImagePartKind> {
         let config = self.descriptors.get(&(None, 0)).filter(|config| CONFIG_TYPES.contains(&&*config.media_type))?;
         let mut layers: Vec<&Descriptor> = Vec::new();
