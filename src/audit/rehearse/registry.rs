@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use rayon::prelude::*;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -320,6 +322,7 @@ impl Client<'_> {
         Ok(())
     }
 
+    /// Downloads a manifest, and returns the bytes that its digest covers.
     fn fetch_manifest(&self, path: &str) -> Result<Vec<u8>, String> {
         if self.stop.load(Ordering::Relaxed) {
             return Err("cancelled".to_owned());
@@ -327,10 +330,53 @@ impl Client<'_> {
         let (status, body) = self.server.send(&format!("GET {path}"), ACCEPT, "").map_err(|error| error.to_string())?;
         let mut content = Vec::new();
         body.take(MAX_MANIFEST_BYTES).read_to_end(&mut content).map_err(|error| error.to_string())?;
-        if status == 200 { Ok(content) } else { Err(format!("manifest: status {status}")) }
+        if status != 200 {
+            return Err(format!("manifest: status {status}"));
+        }
+        Ok(without_signatures(&content).unwrap_or(content))
     }
+}
+
+/// Returns a manifest in the old format, schema 1, as it was before it was signed. Returns `None` for other manifests.
+///
+/// The registry adds a new signature whenever it serves such a manifest, so the digest covers only the unsigned form.
+/// Signing replaces the end of the JSON with the field `signatures`. Each signature says how to undo that: keep the
+/// first `formatLength` bytes, and append `formatTail`.
+fn without_signatures(signed: &[u8]) -> Option<Vec<u8>> {
+    let manifest: Value = serde_json::from_slice(signed).ok()?;
+    if manifest.get("schemaVersion")? != 1 {
+        return None;
+    }
+    let decode = |text: &Value| BASE64_URL_SAFE_NO_PAD.decode(text.as_str()?).ok();
+    let header: Value = serde_json::from_slice(&decode(manifest.pointer("/signatures/0/protected")?)?).ok()?;
+    let length = usize::try_from(header.get("formatLength")?.as_u64()?).ok()?;
+    let tail = decode(header.get("formatTail")?)?;
+    Some([signed.get(..length)?, &tail].concat())
 }
 
 fn digest_of(bytes: &[u8]) -> String {
     format!("sha256:{}", hex(&Sha256::digest(bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_digest_of_a_signed_manifest_excludes_its_signatures() {
+        // docker-registry 2.8.2 served this manifest and stated its digest. The key and signature value are left out.
+        let signed = concat!(
+            r#"{"name":"old","tag":"1","architecture":"amd64","fsLayers":[{"blobSum":"sha256:d4b367a5d3f9480be86f36"#,
+            r#"6fe1a3830de0d21476af580977e3f6dfd26b5aa2cf"}],"history":[{"v1Compatibility":"{\"architecture\":\"amd"#,
+            r#"64\",\"config\":{},\"id\":\"00e389f36b14d156b5123c87f5591eab07b061cf542bd0d1905a27a68e487d78\",\"os\"#,
+            r#"":\"linux\"}"}],"schemaVersion":1"#,
+            r#","signatures":[{"protected":"#,
+            r#""eyJmb3JtYXRMZW5ndGgiOjMzMywiZm9ybWF0VGFpbCI6ImZRIiwidGltZSI6IjIwMjYtMTItMjZUMTI6MzI6MDJaIn0"}]}"#,
+        );
+        let unsigned = without_signatures(signed.as_bytes()).unwrap();
+        assert_eq!(digest_of(&unsigned), "sha256:c82588613eee3bcf15ca3811cea055f607398b461da6efa9022f3a3ed6ea7926");
+
+        let schema_2 = signed.replace(r#""schemaVersion":1"#, r#""schemaVersion":2"#);
+        assert_eq!(without_signatures(schema_2.as_bytes()), None);
+    }
 }
