@@ -126,8 +126,9 @@ impl Storage<'_> {
     /// Splits a primary key such as `library/web@sha256:…` into the repository's directory and the hexadecimal digest.
     fn split_manifest_key<'k>(&self, key: &'k str) -> Option<(PathBuf, &'k str)> {
         let (repository, digest) = key.rsplit_once('@')?;
-        let is_valid = repository.len() <= MAX_REPOSITORY_BYTES
-            && repository.split('/').all(|part| is_name(part, MAX_REPOSITORY_BYTES));
+        // A leading underscore marks the registry's internal directories, such as `_layers`.
+        let is_valid_part = |part: &str| is_name(part, MAX_REPOSITORY_BYTES) && !part.starts_with('_');
+        let is_valid = repository.len() <= MAX_REPOSITORY_BYTES && repository.split('/').all(is_valid_part);
         if !is_valid {
             return None;
         }
@@ -142,11 +143,10 @@ fn hex_digits(digest: &str) -> Option<&str> {
     is_valid.then_some(digits)
 }
 
-/// Returns whether a registry accepts `name`. This excludes `..`, and the registry's internal directories, which begin
-/// with an underscore.
+/// Returns whether `name` has the syntax of a tag. Such a name is safe to use in a path, because it cannot be `..`.
 fn is_name(name: &str, max_bytes: usize) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
-    (1..=max_bytes).contains(&name.len()) && !name.starts_with(['.', '-', '_']) && name.bytes().all(is_allowed)
+    (1..=max_bytes).contains(&name.len()) && !name.starts_with(['.', '-']) && name.bytes().all(is_allowed)
 }
 
 /// Writes a registry link, which is a file named `link` that contains a digest.
@@ -158,4 +158,27 @@ fn link(directory: &Path, sha256: &str) -> io::Result<()> {
 
 fn create_parent(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), std::fs::create_dir_all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tags_may_begin_with_an_underscore_but_repositories_may_not() {
+        let directory = tempfile::tempdir().unwrap();
+        let storage = Storage(directory.path());
+        let digest = format!("sha256:{}", "a".repeat(64));
+        let key = format!("team/web@{digest}");
+        storage.add_manifest(&serde_json::json!({ "pk": key })).unwrap().unwrap();
+
+        // The OCI distribution specification allows the tags `[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}`.
+        let add_tag =
+            |tag: &str| storage.add_tag(&serde_json::json!({ "pk": format!("team/web:{tag}"), "digestPK": key }));
+        add_tag("_old").unwrap().unwrap();
+        let link = directory.path().join("repositories/team/web/_manifests/tags/_old/current/link");
+        assert_eq!(std::fs::read_to_string(link).unwrap(), digest);
+        assert!(add_tag("..").is_none());
+        assert!(storage.split_manifest_key(&format!("team/_layers@{digest}")).is_none());
+    }
 }

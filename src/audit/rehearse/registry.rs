@@ -122,13 +122,22 @@ fn report_pulled(tags: &[Tag], pulled: Pulled, rehearsal: &mut Rehearsal) {
 fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
     let Some(start) = memchr::memmem::find(path, STORAGE.as_bytes()) else { return Ok(None) };
     let (before, rest) = path.split_at_checked(start).unwrap_or_default();
-    if memchr::memmem::find(rest, b"/_uploads").is_some() {
+    if is_upload(rest) {
         return Ok(None);
     }
     if root.get_or_insert_with(|| before.to_vec()) != before {
         return Err("the archive has the storages of several registries".to_owned());
     }
     Ok(Some(rest.to_vec()))
+}
+
+/// Returns whether `path` is in the directory `_uploads` of a repository.
+///
+/// A tag can have that name as well, as in `web/_manifests/tags/_uploads`. No part of a repository's name begins with
+/// an underscore, so only the first component that does is compared.
+fn is_upload(path: &[u8]) -> bool {
+    let internal_directory = path.split(|byte| *byte == b'/').find(|component| component.starts_with(b"_"));
+    internal_directory == Some(b"_uploads")
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -378,5 +387,17 @@ mod tests {
 
         let schema_2 = signed.replace(r#""schemaVersion":1"#, r#""schemaVersion":2"#);
         assert_eq!(without_signatures(schema_2.as_bytes()), None);
+    }
+
+    #[test]
+    fn tags_are_not_mistaken_for_uploads() {
+        for (path, is_selected) in [
+            ("_uploads/1/data", false),
+            ("_manifests/tags/_uploads/current/link", true),
+            ("_manifests/tags/_uploads1/current/link", true),
+        ] {
+            let path = format!("{STORAGE}repositories/team/web/{path}");
+            assert_eq!(select(path.as_bytes(), &mut None).unwrap().is_some(), is_selected, "{path}");
+        }
     }
 }
