@@ -214,6 +214,14 @@ struct Pulled {
     blobs: u64,
 }
 
+/// The result of pulling one blob from all repositories that need it.
+struct PulledBlob<'a> {
+    /// Whether a repository has served the blob, and its content matches the digest.
+    is_intact: bool,
+    /// The repositories that do not serve the intact blob, each with the reason.
+    failures: BTreeMap<&'a str, String>,
+}
+
 /// The digests of the layers and configurations that a tag needs, or the reason why its manifests cannot be pulled.
 type Needed = Result<BTreeSet<String>, String>;
 
@@ -225,26 +233,22 @@ impl Client<'_> {
             rayon::ThreadPoolBuilder::new().num_threads(REQUESTS).build().map_err(|error| error.to_string())?;
         let needed: Vec<Needed> = threads.install(|| tags.par_iter().map(|tag| self.pull_tag(tag)).collect());
 
-        // Several repositories can share a blob, but each serves it only if it has its own link to the blob. This map
-        // lists the repositories that need each digest.
-        let mut repositories: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut repositories_by_digest: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (tag, blobs) in tags.iter().zip(&needed) {
             for digest in blobs.iter().flatten() {
-                repositories.entry(digest).or_default().insert(&tag.repository);
+                repositories_by_digest.entry(digest).or_default().insert(&tag.repository);
             }
         }
-        let repositories: Vec<(&str, BTreeSet<&str>)> = repositories.into_iter().collect();
-        let find_damage = |(digest, repositories): &(&str, BTreeSet<&str>)| match self.pull_blob(digest, repositories) {
-            Ok(()) => None,
-            Err(reason) => Some((digest.to_string(), reason)),
-        };
-        let damaged: BTreeMap<String, String> =
-            threads.install(|| repositories.par_iter().filter_map(find_damage).collect());
+        let pulled_blobs: BTreeMap<&str, PulledBlob<'_>> = threads.install(|| {
+            let blobs = repositories_by_digest.par_iter();
+            blobs.map(|(digest, repositories)| (*digest, self.pull_blob(digest, repositories))).collect()
+        });
 
         let mut failed = Vec::new();
         for (tag, blobs) in tags.iter().zip(&needed) {
+            let failure_of = |digest: &String| pulled_blobs.get(digest.as_str())?.failures.get(tag.repository.as_str());
             let reason = match blobs {
-                Ok(blobs) => blobs.iter().find_map(|digest| damaged.get(digest)),
+                Ok(blobs) => blobs.iter().find_map(failure_of),
                 Err(reason) => Some(reason),
             };
             if let Some(reason) = reason {
@@ -252,7 +256,8 @@ impl Client<'_> {
                 failed.push(format!("{} ({reason})", escaped_short(name.as_bytes())));
             }
         }
-        Ok(Pulled { failed, blobs: (repositories.len() - damaged.len()) as u64 })
+        let intact_blobs = pulled_blobs.values().filter(|blob| blob.is_intact).count();
+        Ok(Pulled { failed, blobs: intact_blobs as u64 })
     }
 
     /// Pulls the manifests of a tag, for all platforms.
@@ -297,36 +302,56 @@ impl Client<'_> {
         Ok(())
     }
 
-    /// Downloads and hashes a blob from the first repository, and checks with `HEAD` that the others offer it.
-    fn pull_blob(&self, digest: &str, repositories: &BTreeSet<&str>) -> Result<(), String> {
-        let shown = escaped_short(digest.as_bytes());
-        let failed = |error: io::Error| format!("layer {shown}: {error}");
-        for (index, repository) in repositories.iter().enumerate() {
-            let is_first = index == 0;
-            let method = if is_first { "GET" } else { "HEAD" };
-            let request = format!("{method} /v2/{repository}/blobs/{digest}");
-            let (status, mut body) = self.server.send(&request, "", "").map_err(failed)?;
-            if status != 200 {
-                return Err(format!("layer {shown}: status {status}"));
+    /// Pulls a blob from each of `repositories`.
+    ///
+    /// The repositories share one copy of the content, so it is downloaded and hashed only once. But a repository
+    /// serves the blob only if it has its own link to it, so the others are still asked with `HEAD`.
+    fn pull_blob<'r>(&self, digest: &str, repositories: &BTreeSet<&'r str>) -> PulledBlob<'r> {
+        // The result of comparing the content with the digest, once a repository has served the blob.
+        let mut content_check: Option<Result<(), String>> = None;
+        let mut failures = BTreeMap::new();
+        for repository in repositories {
+            let result = match &content_check {
+                Some(check) => self.request_blob("HEAD", repository, digest).and_then(|_| check.clone()),
+                None => self.request_blob("GET", repository, digest).and_then(|body| {
+                    let check = self.check_content(body, digest);
+                    content_check = Some(check.clone());
+                    check
+                }),
+            };
+            if let Err(reason) = result {
+                failures.insert(*repository, reason);
             }
-            if !is_first {
-                continue;
-            }
+        }
+        PulledBlob { is_intact: content_check == Some(Ok(())), failures }
+    }
 
-            let mut hasher = Sha256::new();
-            let mut buffer = vec![0; BUFFER_BYTES];
-            loop {
-                if self.stop.load(Ordering::Relaxed) {
-                    return Err("cancelled".to_owned());
-                }
-                match body.read(&mut buffer).map_err(failed)? {
-                    0 => break,
-                    read => hasher.update(buffer.get(..read).unwrap_or_default()),
-                }
+    /// Requests a blob, and returns the body of the response. Fails if the repository does not offer the blob.
+    fn request_blob(&self, method: &str, repository: &str, digest: &str) -> Result<impl Read + use<>, String> {
+        let shown = escaped_short(digest.as_bytes());
+        match self.server.send(&format!("{method} /v2/{repository}/blobs/{digest}"), "", "") {
+            Ok((200, body)) => Ok(body),
+            Ok((status, _)) => Err(format!("layer {shown}: status {status}")),
+            Err(error) => Err(format!("layer {shown}: {error}")),
+        }
+    }
+
+    /// Hashes the content of a blob, and fails unless it matches `digest`.
+    fn check_content(&self, mut content: impl Read, digest: &str) -> Result<(), String> {
+        let shown = escaped_short(digest.as_bytes());
+        let mut hasher = Sha256::new();
+        let mut buffer = vec![0; BUFFER_BYTES];
+        loop {
+            if self.stop.load(Ordering::Relaxed) {
+                return Err("cancelled".to_owned());
             }
-            if format!("sha256:{}", hex(&hasher.finalize())) != digest {
-                return Err(format!("layer {shown} is changed"));
+            match content.read(&mut buffer).map_err(|error| format!("layer {shown}: {error}"))? {
+                0 => break,
+                read => hasher.update(buffer.get(..read).unwrap_or_default()),
             }
+        }
+        if format!("sha256:{}", hex(&hasher.finalize())) != digest {
+            return Err(format!("layer {shown} is changed"));
         }
         Ok(())
     }
@@ -369,6 +394,9 @@ fn digest_of(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::os::unix::net::UnixListener;
+
     use super::*;
 
     #[test]
@@ -399,5 +427,41 @@ mod tests {
             let path = format!("{STORAGE}repositories/team/web/{path}");
             assert_eq!(select(path.as_bytes(), &mut None).unwrap().is_some(), is_selected, "{path}");
         }
+    }
+
+    /// Pulls the same image from the repositories `a`, `b` and `c`. Its only layer should contain `intact`. The
+    /// registry serves `layer` for it, except in the repository `a`, which has no link to the layer.
+    fn pull_without_first_link(layer: &'static str) -> Pulled {
+        let manifest = serde_json::json!({ "layers": [{ "digest": digest_of(b"intact") }] }).to_string();
+        let digest = digest_of(manifest.as_bytes());
+        let tags =
+            ["a", "b", "c"].map(|name| Tag { repository: name.into(), name: "1".into(), digest: digest.clone() });
+
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("socket");
+        let listener = UnixListener::bind(&socket).unwrap();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().map(Result::unwrap) {
+                let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+                let request: String = lines.take_while(|line| !line.is_empty()).collect();
+                let status = if request.contains("/a/blobs/") { 404 } else { 200 };
+                let body = if request.contains("/manifests/") { &manifest } else { layer };
+                stream.write_all(format!("HTTP/1.0 {status} -\r\n\r\n{body}").as_bytes()).unwrap();
+            }
+        });
+        Client { server: Server(socket), stop: &AtomicBool::new(false) }.pull_all(&tags).unwrap()
+    }
+
+    #[test]
+    fn a_missing_link_fails_only_its_own_repository() {
+        let Pulled { failed, blobs } = pull_without_first_link("intact");
+        assert!(matches!(&failed[..], [tag] if tag.starts_with("a:1 ")), "{failed:?}");
+        assert_eq!(blobs, 1);
+    }
+
+    #[test]
+    fn a_changed_blob_fails_every_repository() {
+        let Pulled { failed, blobs } = pull_without_first_link("changed");
+        assert_eq!((failed.len(), blobs), (3, 0), "{failed:?}");
     }
 }
