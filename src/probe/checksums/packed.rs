@@ -14,7 +14,7 @@ use super::algorithm::ChecksumHasher;
 use super::{ChecksumAlgorithms, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::kind::ProbeInput;
-use crate::postgres::{WalReader, WalSegment, is_data_file, read_data_file};
+use crate::postgres::{DataFile, WalReader, WalSegment, is_data_file, read_data_file};
 use crate::result::{ContentFault, ProbeResult};
 
 /// The algorithms that are computed if no checksum list has been read yet. CRC-32C is PostgreSQL's default.
@@ -39,6 +39,8 @@ pub(crate) struct PackedFiles {
     faults: ProbeResult,
     current: Option<CurrentFile>,
     wal: Option<WalReader>,
+    /// The approximate memory that `segments` and `data_files` use.
+    parsed_bytes: usize,
     max_bytes: usize,
     is_over_limit: bool,
 }
@@ -98,6 +100,7 @@ impl PackedFiles {
             _ => None,
         };
         self.files.add_other(&path, entry, target.as_deref());
+        self.enforce_limit();
     }
 
     pub(crate) fn data(&mut self, bytes: &[u8]) {
@@ -123,7 +126,12 @@ impl PackedFiles {
         self.files.add(&path, Some(size), offset, digests);
 
         match data.map(|data| read_data_file(&path, &data)) {
-            Some(Ok(Some(file))) => self.data_files.extend(Evidence::of_data_file(&path, file)),
+            Some(Ok(Some(file))) => {
+                let bytes =
+                    size_of::<(Evidence, DataFile)>().saturating_add(path.len()).saturating_add(file.held_bytes());
+                self.parsed_bytes = self.parsed_bytes.saturating_add(bytes);
+                self.data_files.extend(Evidence::of_data_file(&path, file));
+            }
             Some(Err(problem)) => {
                 let message = format!("the server refuses {}: {problem}", escaped_short(&path));
                 self.faults.add_fault(&code::POSTGRES_CONTROL, None, message);
@@ -133,9 +141,15 @@ impl PackedFiles {
         if let Some(wal) = self.wal.take() {
             let mut segment = wal.finish();
             segment.offset = offset;
+            self.parsed_bytes = self.parsed_bytes.saturating_add(size_of::<WalSegment>());
             self.segments.push(segment);
         }
-        self.is_over_limit = self.files.held_bytes() > self.max_bytes;
+        self.enforce_limit();
+    }
+
+    /// Stops collecting once the memory limit is exceeded.
+    fn enforce_limit(&mut self) {
+        self.is_over_limit |= self.files.held_bytes().saturating_add(self.parsed_bytes) > self.max_bytes;
     }
 
     pub(crate) fn faults(&self) -> &[ContentFault] {
@@ -152,5 +166,42 @@ impl PackedFiles {
         evidence.extend(self.segments.into_iter().map(|segment| Evidence::WalSegment(Box::new(segment))));
         evidence.extend(self.data_files);
         Some(evidence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMIT: usize = 4096;
+
+    /// Returns whether `count` copies of a member fit into [`LIMIT`].
+    fn fits(count: usize, kind: EntryKind, path: &str, content: &[u8]) -> bool {
+        let mut files = PackedFiles { max_bytes: LIMIT, ..PackedFiles::default() };
+        for _ in 0..count {
+            files.entry(&Entry { path: path.as_bytes(), kind, link: b"target", ..Entry::default() });
+            files.data(content);
+            files.end(true);
+        }
+        files.into_evidence().is_some()
+    }
+
+    #[test]
+    fn directories_and_links_count_towards_the_limit() {
+        for kind in [EntryKind::Directory, EntryKind::Symlink, EntryKind::Hardlink] {
+            assert!(fits(1, kind, "name", b""), "{kind:?}");
+            assert!(!fits(LIMIT, kind, "name", b""), "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn parsed_files_count_towards_the_limit() {
+        let tablespaces = "16384 /srv/tables\n".repeat(LIMIT);
+        assert!(fits(1, EntryKind::File, "other", tablespaces.as_bytes()));
+        assert!(!fits(1, EntryKind::File, "tablespace_map", tablespaces.as_bytes()));
+
+        let count = LIMIT.div_ceil(size_of::<WalSegment>());
+        assert!(fits(count, EntryKind::File, "others/000000010000000000000001", b""));
+        assert!(!fits(count, EntryKind::File, "pg_wal/000000010000000000000001", b""));
     }
 }

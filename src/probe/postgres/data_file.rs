@@ -66,10 +66,21 @@ pub enum DataFile {
 }
 
 impl DataFile {
-    /// The heap memory that the rows use.
+    /// The heap memory that the parsed content uses.
     pub(crate) fn held_bytes(&self) -> usize {
-        let Self::Catalog { rows, .. } = self else { return 0 };
-        rows.iter().map(|row| size_of::<CatalogRow>().saturating_add(row.name.len())).fold(0, usize::saturating_add)
+        match self {
+            Self::Catalog { rows, .. } => {
+                let names = rows.iter().map(|row| row.name.len());
+                names.fold(size_of_val(rows.as_slice()), usize::saturating_add)
+            }
+            Self::Tablespaces(tablespaces) => {
+                let paths = tablespaces.iter().map(|(_, path)| path.len());
+                paths.fold(size_of_val(tablespaces.as_slice()), usize::saturating_add)
+            }
+            Self::FileMap(pairs) => size_of_val(pairs.as_slice()),
+            Self::Label { wal, .. } => wal.file.len(),
+            Self::Control { .. } | Self::Settings { .. } => 0,
+        }
     }
 }
 
