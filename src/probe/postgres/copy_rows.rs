@@ -17,8 +17,8 @@ pub(crate) struct CopyRows {
     tabs: u64,
     /// The first bytes of the current line, to recognise [`END`].
     start: Vec<u8>,
-    /// Whether the check is over, because the last row or a wrong row has been read.
-    is_ended: bool,
+    /// The number of lines that begin with [`END`]. The first of them ends the rows.
+    end_lines: u64,
     wrong: Option<WrongRow>,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct WrongRow {
     pub(crate) expected: u64,
 }
 
-/// The line after the last row.
+/// The line after the last row. No row begins like this, because a backslash in a value is doubled.
 const END: &[u8] = b"\\.";
 
 impl CopyRows {
@@ -41,7 +41,7 @@ impl CopyRows {
     }
 
     pub(crate) fn update(&mut self, bytes: &[u8]) {
-        if self.is_ended {
+        if self.wrong.is_some() {
             return;
         }
         let mut start = 0;
@@ -63,9 +63,11 @@ impl CopyRows {
 
     fn end_row(&mut self) {
         let columns = std::mem::take(&mut self.tabs).saturating_add(1);
-        self.is_ended |= self.start == END;
+        if self.start == END {
+            self.end_lines = self.end_lines.saturating_add(1);
+        }
         self.start.clear();
-        if self.is_ended {
+        if self.end_lines > 0 || self.wrong.is_some() {
             return;
         }
         if self.is_statement {
@@ -76,8 +78,13 @@ impl CopyRows {
         let expected = *self.columns.get_or_insert(columns);
         if columns != expected {
             self.wrong = Some(WrongRow { row: self.rows, columns, expected });
-            self.is_ended = true;
         }
+    }
+
+    /// If several lines begin with [`END`], returns the number of the first one, counted from 1. PostgreSQL loads no
+    /// rows after that line: it stops there, or fails if the line has further text.
+    pub(super) fn early_end(&self) -> Option<u64> {
+        (self.end_lines > 1).then(|| self.rows.saturating_add(1))
     }
 
     /// The first row with a wrong number of columns.

@@ -92,7 +92,30 @@ impl RowsProbe {
         if self.start == INSERT_START {
             return None;
         }
-        let row = self.rows.wrong()?;
-        Some((&code::SQL_COLUMNS, format!("wrong number of columns: {row}")))
+        if let Some(row) = self.rows.wrong() {
+            return Some((&code::SQL_COLUMNS, format!("wrong number of columns: {row}")));
+        }
+        let row = self.rows.early_end()?;
+        Some((&code::POSTGRES_ROWS, format!("rows end too early: row {row} begins with the end marker `\\.`")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_end_marker_among_the_rows_is_reported() {
+        let early_end = Some("rows end too early: row 2 begins with the end marker `\\.`");
+        for (second_row, expected) in [("2\tb", None), ("\\\\.\tb", None), ("\\.x\tb", early_end), ("\\.", early_end)] {
+            let content = format!("1\ta\n{second_row}\n3\tc\n\\.\n\n\n");
+            for piece_bytes in [1, content.len()] {
+                let mut probe = RowsProbe::default();
+                for piece in content.as_bytes().chunks(piece_bytes) {
+                    probe.update(piece);
+                }
+                assert_eq!(probe.problem().map(|(_, message)| message).as_deref(), expected, "{second_row}");
+            }
+        }
     }
 }
