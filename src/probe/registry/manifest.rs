@@ -58,8 +58,8 @@ const ARTIFACT_TYPE: &str = "application/vnd.oci.artifact.manifest.v1+json";
 /// layer is in fact compressed. Such layers are listed in `declared_uncompressed`, so that this can be checked later.
 const PLAIN_LAYER_TYPE: &str = "application/vnd.oci.image.layer.v1.tar";
 
-/// Longer digests and media types are ignored.
-const MAX_TEXT_BYTES: usize = 256;
+/// A digest of this length or more is treated as invalid.
+const MAX_DIGEST_BYTES: usize = 256;
 
 /// A value that is read from the JSON.
 #[derive(Clone, Copy)]
@@ -293,11 +293,11 @@ struct InvalidDigest;
 impl Descriptor {
     fn set(&mut self, field: DescriptorField, value: JsonValue<'_>) {
         match (field, value) {
-            (DescriptorField::Digest, JsonValue::String(text)) if text.len() < MAX_TEXT_BYTES => {
+            (DescriptorField::Digest, JsonValue::String(text)) if text.len() < MAX_DIGEST_BYTES => {
                 self.digest = Some(text.to_owned());
             }
             (DescriptorField::Size, JsonValue::Number(size)) => self.size = size.parse().ok(),
-            (DescriptorField::MediaType, JsonValue::String(text)) if text.len() < MAX_TEXT_BYTES => {
+            (DescriptorField::MediaType, JsonValue::String(text)) => {
                 text.clone_into(&mut self.media_type);
             }
             (DescriptorField::Urls, value) => self.has_urls = !value.is_empty(),
@@ -364,5 +364,20 @@ impl Descriptor {
         };
         // A missing manifest is only a warning, because an index may list platforms that were never pushed.
         Ok(Some(Reference { role, need, severity: Some(Severity::Warning), ..reference }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_media_type_is_not_treated_as_absent() {
+        let media_type = format!("application/{}", "x".repeat(300));
+        let mut descriptor = Descriptor { digest: Some(format!("sha256:{}", "a".repeat(64))), ..Descriptor::default() };
+        descriptor.set(DescriptorField::MediaType, JsonValue::String(&media_type));
+
+        assert!(!descriptor.is_tar_layer());
+        assert!(matches!(descriptor.reference("manifest", ""), Ok(Some(Reference { must_be_manifest: false, .. }))));
     }
 }
