@@ -172,6 +172,14 @@ impl Volume {
         match &self.source {
             VolumeSource::Directory(path) if path.is_dir() => Ok(path.clone()),
             VolumeSource::Directory(path) => {
+                if let Err(error) = path.metadata()
+                    && !matches!(error.kind(), std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory)
+                {
+                    return Err(format!(
+                        "failed to open volume {volume} at {}: {error}; check its permissions and its disk",
+                        escaped_path(path)
+                    ));
+                }
                 let nodes = match self.nodes.as_slice() {
                     [] => "a node".to_owned(),
                     nodes => escaped_short(nodes.join(", ").as_bytes()),
@@ -343,5 +351,14 @@ mod tests {
         for name in ["msr", "my-msr.2", "0"] {
             assert!(validate_name(name, "claim").is_ok(), "{name:?}");
         }
+    }
+
+    #[test]
+    fn an_unreadable_directory_is_not_called_missing() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("loop");
+        std::os::unix::fs::symlink("loop", &path).unwrap();
+        let message = volume(&[path.to_str().unwrap(), "", "", "", "", ""]).find_directory(b"").unwrap_err();
+        assert!(message.contains("failed to open volume"), "{message}");
     }
 }

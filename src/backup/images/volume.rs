@@ -180,11 +180,12 @@ impl DockerVolume {
                 io::ErrorKind::PermissionDenied => {
                     format!("failed to open volume {name} at {path}: {error}; run veritar as root")
                 }
-                _ => format!(
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => format!(
                     "volume {name} is at {path}, which does not exist on this machine ({error}); the Docker client is \
                      connected to another machine (DOCKER_HOST, context or client bundle), so run veritar on the node \
                      of the replica"
                 ),
+                _ => format!("failed to open volume {name} at {path}: {error}; check the disk or share that holds it"),
             })
         })?;
 
@@ -240,6 +241,18 @@ mod tests {
             ("", None),
         ] {
             assert_eq!(replica_of(name), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn an_unreadable_volume_is_not_called_missing() {
+        let directory = tempfile::tempdir().unwrap();
+        std::os::unix::fs::symlink("loop", directory.path().join("loop")).unwrap();
+        for (name, expected) in [("missing", "does not exist on this machine"), ("loop", "failed to open volume")] {
+            let mountpoint = directory.path().join(name);
+            let volume = DockerVolume { name: name.to_owned(), mountpoint, driver: String::new(), options: None };
+            let message = volume.check_mounted().unwrap_err().to_string();
+            assert!(message.contains(expected), "{message}");
         }
     }
 }
