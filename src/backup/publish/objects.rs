@@ -251,6 +251,26 @@ impl PendingUpload {
             Err(error) => PublishError::NotWithdrawn { path: self.partial_path(), cause: Box::new(cause), error },
         }
     }
+
+    /// Handles an upload that was not confirmed, and whose object could not be looked up either. Returns the error to
+    /// report.
+    ///
+    /// Unless the store has answered that there is no such object, it may have completed the upload. The object is
+    /// then removed, in case it exists.
+    fn withdraw_unconfirmed(&self, upload_error: io::Error, lookup_error: &io::Error) -> PublishError {
+        let is_absent = |error: &io::Error| error.kind() == io::ErrorKind::NotFound;
+        let cause = PublishError::io("write", self.partial_path())(upload_error);
+        if is_absent(lookup_error) {
+            return cause;
+        }
+        match self.directory.remove(&self.name) {
+            Err(error) if !is_absent(&error) => {
+                let error = io::Error::new(error.kind(), format!("it may have been stored anyway; {error}"));
+                PublishError::NotWithdrawn { path: self.partial_path(), cause: Box::new(cause), error }
+            }
+            _ => cause,
+        }
+    }
 }
 
 impl Unpublished for PendingUpload {
@@ -275,7 +295,9 @@ impl Unpublished for PendingUpload {
             // An object of the right size is accepted even after an error, because the upload may have succeeded and
             // only its confirmation was lost.
             (_, Ok(object)) if object.info().bytes == written.bytes() => object,
-            (Err(error), _) => return Err(PublishError::io("write", self.partial_path())(error)),
+            (Err(error), Err(lookup_error)) => return Err(self.withdraw_unconfirmed(error, &lookup_error)),
+            // The upload has failed, so this object of another size is not known to be ours, and is left alone.
+            (Err(error), Ok(_)) => return Err(PublishError::io("write", self.partial_path())(error)),
             (Ok(()), Ok(_)) => {
                 return Err(self.withdraw(rejected("the store has another number of bytes than were sent")));
             }
@@ -318,5 +340,24 @@ impl Drop for PendingUpload {
         let _ = lock(&self.upload).take();
         // If this fails, a later run removes the reservation.
         let _ = self.directory.remove(&names::reservation(&self.name));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_upload_that_may_have_completed_is_reported() {
+        // No object can be addressed below a URL with a query, so the removal fails without sending a request.
+        let url = ObjectUrl::parse("https://store.invalid/backups?signature").unwrap().unwrap();
+        let directory = Arc::new(ObjectDirectory::new(&url));
+        assert!(directory.url_of("a.tar").is_err());
+        let pending = PendingUpload { directory, name: "a.tar".to_owned(), upload: SharedUpload::default() };
+        let error_after =
+            |lookup: io::ErrorKind| pending.withdraw_unconfirmed(io::ErrorKind::TimedOut.into(), &lookup.into());
+
+        assert!(matches!(error_after(io::ErrorKind::TimedOut), PublishError::NotWithdrawn { .. }));
+        assert!(matches!(error_after(io::ErrorKind::NotFound), PublishError::Io { .. }));
     }
 }
