@@ -40,6 +40,34 @@ pub(crate) fn logged_errors(run: &CommandRun) -> Option<String> {
     });
 
     let last = errors.last()?;
-    let count = errors.len();
-    Some(format!("the command succeeded but logged {count} errors, the last one: {last}; see `ran` in the receipt"))
+    let logged = match errors.len() {
+        1 => "1 error".to_owned(),
+        count => format!("{count} errors, the last one"),
+    };
+    Some(format!("the command succeeded but logged {logged}: {last}; see `ran` in the receipt"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logged_errors_are_counted() {
+        for (stderr, expected) in [
+            ("level=error a\n", "logged 1 error: level=error a;"),
+            ("level=error a\nlevel=error b\n", "logged 2 errors, the last one: level=error b;"),
+        ] {
+            let run = CommandRun {
+                exit: crate::run::ExitStatus::Code(0),
+                pid: 0,
+                stdout_bytes: 0,
+                started: std::time::UNIX_EPOCH,
+                duration: std::time::Duration::ZERO,
+                stderr_tail: stderr.into(),
+                left_background: false,
+            };
+            let warning = logged_errors(&run).unwrap();
+            assert!(warning.contains(expected), "{warning}");
+        }
+    }
 }
