@@ -5,7 +5,7 @@
 //!
 //! A *probe* is a parser that checks one kind of member. It reports problems as *faults*, which become findings.
 
-use veritar_core::code::{self, OnError, Severity};
+use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, Limits, to_u64};
 use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
@@ -108,19 +108,84 @@ fn parts(names: &[String], prefix: &str) -> Vec<BackupPart> {
     archives.filter_map(|name| BackupPart::from_file_name(name.strip_prefix(prefix)?)).collect()
 }
 
-/// Summarises the comparison of the members with the manifest `name`. `is_compared` says whether any rule set
-/// made that comparison.
-pub(crate) fn manifest_comparison(name: String, is_compared: bool, findings: &[Finding]) -> Comparison {
-    let is_about_members = |finding: &Finding| ["checksum", "postgres", "limit"].contains(&finding.code.area());
-    let about_members = || findings.iter().filter(|finding| is_about_members(finding));
-    let has_error =
-        about_members().any(|finding| finding.severity == Severity::Error && finding.code.on_error == OnError::Fail);
-    let is_undecided = about_members().any(|finding| finding.code.on_error == OnError::Inconclusive);
-    let (agrees, meaning) = match (is_compared, has_error) {
-        (false, _) => (None, "no rule set for PostgreSQL was selected"),
-        (true, true) => (Some(false), "the members differ"),
-        (true, false) if is_undecided => (None, "not all members were compared with checksums, so they may be damaged"),
-        (true, false) => (Some(true), "the members have these checksums, which excludes bit rot but not tampering"),
+/// Says whether the rules compared the members of the archive with the manifest.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ManifestUse {
+    /// None of the applied rule sets compares checksums.
+    NoRuleSet,
+    /// The rules skipped the comparison, because they make it only after the archive was read to its end.
+    ArchiveIncomplete,
+    Compared,
+}
+
+/// These findings state that the members differ from the manifest. That remains true if their severity is lowered.
+const DIFFERENCES: [&Code; 3] = [&code::CHECKSUM_MISMATCH, &code::CHECKSUM_MISSING, &code::CHECKSUM_UNLISTED];
+
+/// Summarises the comparison of the members with the manifest `name`. The archive agrees with the manifest only if the
+/// comparison was made, covered all listed files and found no difference.
+pub(crate) fn manifest_comparison(name: String, usage: ManifestUse, findings: &[Finding]) -> Comparison {
+    let (agrees, meaning) = match usage {
+        ManifestUse::NoRuleSet => (None, "no rule set for PostgreSQL was selected"),
+        ManifestUse::ArchiveIncomplete => {
+            (None, "the members were not compared, because the archive was not read to its end")
+        }
+        ManifestUse::Compared if findings.iter().any(shows_difference) => (Some(false), "the members differ"),
+        ManifestUse::Compared if findings.iter().any(shows_partial_comparison) => {
+            (None, "not all members were compared with checksums, so they may be damaged")
+        }
+        ManifestUse::Compared => {
+            (Some(true), "the members have these checksums, which excludes bit rot but not tampering")
+        }
     };
     Comparison { with: name, agrees, meaning, backup_time: None }
+}
+
+/// Whether a finding shows that the archive is not the backup that the manifest describes.
+fn shows_difference(finding: &Finding) -> bool {
+    let fails_archive = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+    DIFFERENCES.contains(&finding.code) || (fails_archive && is_about_members(finding))
+}
+
+/// Whether a finding shows that some members may not have been compared.
+fn shows_partial_comparison(finding: &Finding) -> bool {
+    let is_inconclusive = finding.code.on_error == OnError::Inconclusive;
+    finding.code == &code::CHECKSUM_LIST || (is_inconclusive && is_about_members(finding))
+}
+
+/// Whether a finding can come from the comparison of the members. The *area* is the part of its code before the slash.
+fn is_about_members(finding: &Finding) -> bool {
+    ["checksum", "postgres", "limit"].contains(&finding.code.area())
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::Location;
+
+    use super::*;
+
+    fn agreement(usage: ManifestUse, code: &'static Code, severity: Severity) -> Option<bool> {
+        let finding = Finding::new(code, Location::whole(), "").with_severity(severity);
+        manifest_comparison(String::new(), usage, &[finding]).agrees
+    }
+
+    #[test]
+    fn a_comparison_that_was_skipped_does_not_agree() {
+        assert_eq!(agreement(ManifestUse::ArchiveIncomplete, &code::TAR_TRUNCATED, Severity::Error), None);
+        assert_eq!(manifest_comparison(String::new(), ManifestUse::NoRuleSet, &[]).agrees, None);
+        assert_eq!(manifest_comparison(String::new(), ManifestUse::Compared, &[]).agrees, Some(true));
+    }
+
+    #[test]
+    fn lowering_a_severity_does_not_make_the_manifest_agree() {
+        for severity in [Severity::Info, Severity::Warning] {
+            for code in [&code::CHECKSUM_MISMATCH, &code::CHECKSUM_MISSING, &code::CHECKSUM_UNLISTED] {
+                assert_eq!(agreement(ManifestUse::Compared, code, severity), Some(false), "{}", code.id);
+            }
+            for code in [&code::CHECKSUM_LIST, &code::CHECKSUM_NOT_COMPARED] {
+                assert_eq!(agreement(ManifestUse::Compared, code, severity), None, "{}", code.id);
+            }
+        }
+        // The mode of a directory says nothing about the checksums of the files.
+        assert_eq!(agreement(ManifestUse::Compared, &code::POSTGRES_MODE, Severity::Warning), Some(true));
+    }
 }

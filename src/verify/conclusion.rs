@@ -15,7 +15,7 @@ use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
 
 use crate::archive::wrong_suffix;
-use crate::backup_manifest::manifest_comparison;
+use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
 use crate::grading::Grading;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
@@ -86,8 +86,14 @@ impl ReadArchive {
         let read = self.read_outcome;
         let mut compared = read.records.comparisons;
         if let Some(manifest_name) = self.manifest {
-            let rules_compare_checksums = applied.iter().any(|set| set.compares_checksums());
-            compared.push(manifest_comparison(manifest_name, rules_compare_checksums, &findings));
+            let usage = if !facts.is_complete {
+                ManifestUse::ArchiveIncomplete
+            } else if applied.iter().any(|set| set.compares_checksums()) {
+                ManifestUse::Compared
+            } else {
+                ManifestUse::NoRuleSet
+            };
+            compared.push(manifest_comparison(manifest_name, usage, &findings));
         }
 
         // List the layers. The innermost one also stores how many members were checked.
