@@ -5,15 +5,17 @@
 //!
 //! A *probe* is a parser that checks one kind of member. It reports problems as *faults*, which become findings.
 
+use std::io;
+
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, Limits, to_u64};
+use veritar_io::ArchivePath;
 use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::compare::Comparison;
-use crate::records::POSTGRES_MANIFEST;
+use crate::records::{POSTGRES_MANIFEST, has_sidecar_name, is_detached_signature};
 
-/// The suffixes of archives, including compressed and encrypted ones. A file such as `base.tar.sha256` has none of
-/// them, and so is not mistaken for a part.
+/// The suffixes that the archive of a part can end with, including those of compression and encryption.
 const ARCHIVE_SUFFIXES: [&str; 11] =
     [".tar", ".tgz", ".gz", ".zst", ".lz4", ".xz", ".bz2", ".gpg", ".pgp", ".asc", ".age"];
 
@@ -44,11 +46,8 @@ impl BackupManifest {
     /// if `archive` is not named like a part of a backup.
     #[must_use]
     pub fn absent(archive: &str, beside: impl FnOnce() -> Option<Vec<String>>) -> Option<Self> {
-        // The names of all parts may share a prefix, as in `shop-base.tar.gz.gpg`. The prefix is whatever precedes the
-        // usual name, and is often empty.
-        let prefix_bytes = ["base.t", "pg_wal.t"].iter().find_map(|name| archive.rfind(name)).unwrap_or(0);
-        let (prefix, usual_name) = archive.split_at_checked(prefix_bytes)?;
-        let part = BackupPart::from_file_name(usual_name)?;
+        let prefix = name_prefix(archive);
+        let part = BackupPart::from_file_name(archive.strip_prefix(prefix)?)?;
         Some(Self { file: None, part, present_parts: parts(&beside()?, prefix) })
     }
 
@@ -104,8 +103,41 @@ impl BackupManifest {
 
 /// Returns the parts of a backup among the file `names` that begin with `prefix`.
 fn parts(names: &[String], prefix: &str) -> Vec<BackupPart> {
-    let archives = names.iter().filter(|name| ARCHIVE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)));
-    archives.filter_map(|name| BackupPart::from_file_name(name.strip_prefix(prefix)?)).collect()
+    names.iter().filter_map(|name| part_with_name(name, prefix)).collect()
+}
+
+/// Returns the prefix that the names of all parts share, such as `shop-` for `shop-base.tar.gz`. It is usually empty.
+fn name_prefix(archive: &str) -> &str {
+    let usual_name_start = ["base.t", "pg_wal.t"].iter().find_map(|name| archive.rfind(name));
+    archive.get(..usual_name_start.unwrap_or(0)).unwrap_or_default()
+}
+
+/// Returns the part that a file is named after. Returns `None` for a sidecar file of a part, such as
+/// `base.tar.sha256`, even if that file was compressed or signed, as `base.tar.sha256.asc` is.
+fn part_with_name(name: &str, prefix: &str) -> Option<BackupPart> {
+    let name = name.strip_prefix(prefix)?;
+    let mut stem = name;
+    while let Some(shorter) = ARCHIVE_SUFFIXES.iter().find_map(|suffix| stem.strip_suffix(suffix)) {
+        stem = shorter;
+    }
+    let has_archive_suffix = stem != name;
+    if has_archive_suffix && !has_sidecar_name(stem) { BackupPart::from_file_name(name) } else { None }
+}
+
+/// Lists the files in the directory of `archive`, without the detached signatures that are named like parts.
+///
+/// `16384.tar.asc` can be an encrypted tablespace, or just the signature of a `16384.tar` that was lost. Only the
+/// content of the file can tell which it is.
+pub(crate) fn sibling_names_without_signatures(archive: &ArchivePath) -> io::Result<Vec<String>> {
+    let prefix = name_prefix(archive.file_name().unwrap_or_default());
+    let is_signature_of_part = |name: &str| {
+        let has_openpgp_suffix = [".asc", ".gpg", ".pgp"].iter().any(|suffix| name.ends_with(suffix));
+        let is_ambiguous = has_openpgp_suffix && part_with_name(name, prefix).is_some();
+        is_ambiguous && archive.with_file_name(name).is_some_and(|file| is_detached_signature(&file))
+    };
+    let mut names = archive.sibling_names()?;
+    names.retain(|name| !is_signature_of_part(name));
+    Ok(names)
 }
 
 /// Says whether the rules compared the members of the archive with the manifest.
@@ -166,6 +198,45 @@ mod tests {
     fn agreement(usage: ManifestUse, code: &'static Code, severity: Severity) -> Option<bool> {
         let finding = Finding::new(code, Location::whole(), "").with_severity(severity);
         manifest_comparison(String::new(), usage, &[finding]).agrees
+    }
+
+    #[test]
+    fn sidecar_files_are_not_parts() {
+        for name in ["1.tar", "1.tgz", "1.tar.gz.gpg", "1.tar.asc", "1.tar.monday.gz"] {
+            assert_eq!(part_with_name(name, ""), Some(BackupPart::Tablespace("1".to_owned())), "{name}");
+        }
+        for name in ["1.tar.sha256", "1.tar.sha256.asc", "1.tar.md5.gpg", "1.tar.manifest.json.gz", "1.tar.par2.gpg"] {
+            assert_eq!(part_with_name(name, ""), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_signature_of_a_lost_part_is_not_that_part() {
+        // GnuPG wrote both files, with `--armor --detach-sign` and with `--armor --sign`.
+        const SIGNATURE: &str = "\
+-----BEGIN PGP SIGNATURE-----
+
+iHUEABYIAB0WIQQEkHBZZ6SOf2Ug4KGYKoxZoKv2hAUCay+0VAAKCRCYKoxZoKv2
+hEzDAQC8TqM8QFF00nx4fIhwJiZLX4nPB6dRucJCyXIaU7Jr/QEAnkpANyody4cU
+ZxLkV9moPiO+jZAT5Cl4fdLY9MpI8gM=
+=kSL8
+-----END PGP SIGNATURE-----
+";
+        const SIGNED_MESSAGE: &str = "\
+-----BEGIN PGP MESSAGE-----
+
+owGbwMvMwCE2Q6sncsHqby2MpzmSGLL1t4RUcHWUsjCIcTDIiimysEwoiExf0lef
+qvBgIUwlKxNIGQMXpwBMxOcwI8Mev8U2DoEll2oqajoK1NS84zvPsy8P3HnI6WSR
+VPCm7L+MDPO8HMy1ZE+3i6QLPQm/ucJOeV/vBOEnmhW1l258OeXxiRkA
+=Rgul
+-----END PGP MESSAGE-----
+";
+
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("1.tar.asc"), SIGNATURE).unwrap();
+        std::fs::write(directory.path().join("2.tar.asc"), SIGNED_MESSAGE).unwrap();
+        let archive = ArchivePath::File(directory.path().join("base.tar"));
+        assert_eq!(sibling_names_without_signatures(&archive).unwrap(), ["2.tar.asc"]);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use veritar_probe::{Evidence, ProbeInput, finds_all_damage};
 use veritar_rule::RuleEvaluator;
 
 use crate::archive::Archive;
-use crate::backup_manifest::BackupManifest;
+use crate::backup_manifest::{BackupManifest, sibling_names_without_signatures};
 use crate::content::ContentCheck;
 use crate::error::Error;
 use crate::options::ReadOptions;
@@ -60,10 +60,10 @@ fn read_manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
     if let Some(path) = records::manifest_path(archive)
         && let Some((_, json)) = path.read_if_exists(MANIFEST_BYTES)?
     {
-        return Ok(BackupManifest::new(path.name(), name, json, &archive.sibling_names()?));
+        return Ok(BackupManifest::new(path.name(), name, json, &sibling_names_without_signatures(archive)?));
     }
     // A user who may not list the directory can still verify the archive.
-    Ok(BackupManifest::absent(name, || archive.sibling_names().ok()))
+    Ok(BackupManifest::absent(name, || sibling_names_without_signatures(archive).ok()))
 }
 
 /// A sidecar file that the rules ask for.

@@ -112,6 +112,21 @@ pub(crate) fn is_record(path: &ArchivePath) -> bool {
     })
 }
 
+/// Whether `name` is that of a receipt, checksum file, signature or PAR2 file.
+pub(crate) fn has_sidecar_name(name: &str) -> bool {
+    classify_name(name).is_some() || par2_base(name).is_some()
+}
+
+/// Whether the content of the file at `path` is a detached signature. The answer is false if the file cannot be read.
+pub(crate) fn is_detached_signature(path: &ArchivePath) -> bool {
+    // Opening a pipe could block, and a large file need not be read to know the answer.
+    let is_too_large = path.bytes().is_some_and(|bytes| bytes > SIGNATURE_BYTES);
+    if is_too_large || !path.can_be_read_again() {
+        return false;
+    }
+    read_record(path, RecordKind::Signatures, &[], &[]).is_some_and(|(_, record)| record.unreadable_reason().is_none())
+}
+
 /// Reads all records of `archive`. If it is a symbolic link, the records of its target are included.
 pub fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &FolderChecksums) -> Vec<Record> {
     read_files(archive, certificates, Some(lists), |_| true)
