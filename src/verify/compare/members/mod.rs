@@ -105,7 +105,13 @@ impl MemberComparison {
             return Some(member);
         }
         let index = self.old.find(path)?;
-        if self.state(index) == MatchState::Different { None } else { self.old.get(index) }
+        let old = self.old.get(index)?;
+        match self.state(index) {
+            MatchState::Different => None,
+            MatchState::Same => Some(old),
+            // The contents were not compared, so the old digest says nothing about the new member.
+            MatchState::Undecided => Some(ComparedMember { sha256: None, ..old }),
+        }
     }
 
     fn compare(&self, old: &ComparedMember<'_>, new: &ComparedMember<'_>) -> MatchState {
@@ -313,5 +319,32 @@ impl Differences {
             (None, index) => index.map_or(&[][..], |index| new.path(index)),
         };
         pairs.sort_by(|left, right| path(left).cmp(path(right)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::Entry;
+
+    use super::*;
+
+    /// Compares two sides that each have a file and a hard link to it. The old file has the digest `[1; 32]`.
+    fn counts(new_digest: Option<[u8; 32]>) -> DifferenceCounts {
+        let file = Entry { size: 3, ..Entry::new(b"file", EntryKind::File) };
+        let link = Entry { link: b"file", ..Entry::new(b"link", EntryKind::Hardlink) };
+        let mut comparison = MemberComparison::new(Vec::new(), u64::MAX);
+        comparison.add_old(ComparedMember::of(&file, Some([1; 32]))).unwrap();
+        comparison.add_old(ComparedMember::of(&link, None)).unwrap();
+        comparison.add_new(ComparedMember::of(&file, new_digest)).unwrap();
+        comparison.add_new(ComparedMember::of(&link, None)).unwrap();
+        *comparison.finish(&PathFilter::default()).counts()
+    }
+
+    #[test]
+    fn a_hard_link_compares_like_its_target() {
+        let none = DifferenceCounts::default();
+        assert_eq!(counts(Some([1; 32])), DifferenceCounts { same: 2, ..none });
+        assert_eq!(counts(Some([2; 32])), DifferenceCounts { changed: 2, ..none });
+        assert_eq!(counts(None), DifferenceCounts { undecided: 2, ..none });
     }
 }
