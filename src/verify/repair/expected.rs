@@ -70,7 +70,7 @@ impl ExpectedMembers {
     /// Fails if `listing` has neither format.
     pub fn add_listing(&mut self, listing: &[u8]) -> Result<(), ListingError> {
         if !is_jsonl(listing) {
-            let count = self.add_checksums(&decode_text(listing), b"", Condition::Proved);
+            let count = self.add_checksums(listing, b"", Condition::Proved);
             if count == 0 {
                 let reason = "it is neither a JSON object nor a checksum with a name".to_owned();
                 return Err(ListingError::Line { line: 1, reason });
@@ -98,12 +98,12 @@ impl ExpectedMembers {
         self.0.keys()
     }
 
-    /// Adds a checksum list whose names are relative to `directory`, and returns the number of files that it lists.
-    /// A member that already has a digest keeps it.
+    /// Adds a checksum list whose names are relative to `directory`, and returns the number of files that it lists. A
+    /// member that already has a digest keeps it. The list may be in UTF-16 or have a byte order mark, as on Windows.
     fn add_checksums(&mut self, list: &[u8], directory: &[u8], list_condition: Condition) -> usize {
         let mut lines = ChecksumLines::default();
         let mut count = 0;
-        for line in list.split(|byte| *byte == b'\n') {
+        for line in decode_text(list).split(|byte| *byte == b'\n') {
             if let ChecksumLine::File(ListedFile { name, digest: Some(digest) }) = lines.line(line)
                 && !name.is_empty()
             {
@@ -177,5 +177,27 @@ impl Sink for ListCollector<'_> {
             self.found.add_checksums(&list.content, &list.directory, list.condition);
         }
         ControlFlow::Continue(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::EntryKind;
+
+    use super::*;
+
+    #[test]
+    fn a_list_in_the_archive_may_have_a_windows_encoding() {
+        let text = format!("\u{feff}{}  file\r\n", "ab".repeat(32));
+        let utf_16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for content in [text.into_bytes(), utf_16] {
+            let proof = Proof::default();
+            let mut collector = ListCollector::new(&proof);
+            let _ = collector.entry(&Entry::new(b"data/SHA256SUMS", EntryKind::File));
+            collector.current.as_mut().unwrap().content = content;
+            let _ = collector.end(true);
+            let expected = collector.found.get(b"data/file").unwrap();
+            assert_eq!(expected.digest, Some((ChecksumAlgorithm::Sha256, vec![0xab; 32])));
+        }
     }
 }
