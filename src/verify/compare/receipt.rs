@@ -1,10 +1,11 @@
 //! Turns a receipt, the file `NAME.manifest.json` that `veritar backup` writes, into a [`Record`].
 
+use serde_json::Value;
 use serde_json::error::Category;
 use veritar_core::from_hex;
 
 use super::{Record, RecordContent, RecordedDigest};
-use crate::document::Receipt;
+use crate::document::{Receipt, TOOL_NAME, parse_json};
 
 pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
     match Receipt::parse(json) {
@@ -13,11 +14,28 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             let backup_time = Some(receipt.created.as_second()).filter(|time| *time > 0);
             Record { backup_time, ..Record::new(origin, digests(&receipt)) }
         }
-        Err(error) if error.classify() == Category::Data => {
+        Err(error) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a receipt by veritar"))
         }
         Err(error) => Record::unreadable(origin, format!("damaged receipt: {error}")),
     }
+}
+
+/// Whether `json` is an intact document of another kind, as opposed to a receipt with a damaged name or value.
+///
+/// Damage can hit any field, so a receipt is recognised in two ways: by the name of the tool, or by its typical fields.
+fn is_other_document(json: &[u8]) -> bool {
+    let Ok(document) = parse_json::<Value>(json) else { return false };
+    let has_field = |name: &str| document.get(name).is_some();
+
+    // The reports of veritar also name the tool, but they have none of these fields.
+    let typical_fields = ["archive", "family", "digests"];
+    let is_receipt = if document["tool"]["name"] == TOOL_NAME {
+        typical_fields.into_iter().any(has_field)
+    } else {
+        typical_fields.into_iter().all(has_field)
+    };
+    !is_receipt
 }
 
 fn digests(receipt: &Receipt) -> RecordContent {
@@ -34,5 +52,31 @@ fn digests(receipt: &Receipt) -> RecordContent {
             RecordContent::Digests(vec![RecordedDigest { sha256, blake3, bytes: Some(receipt.bytes) }])
         }
         (Err(name), _) | (_, Err(name)) => RecordContent::Unreadable(format!("damaged receipt: invalid {name} digest")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_receipt_with_one_wrong_name_or_value_is_damaged() {
+        let mut receipt = Receipt::new("files", jiff::Timestamp::UNIX_EPOCH);
+        receipt.archive = "a.tar".to_owned();
+        let json = String::from_utf8(receipt.to_json()).unwrap();
+        assert_eq!(parse("", json.as_bytes()).unreadable_reason(), None);
+
+        for (intact, damaged) in [("1970-01", "1970-q1"), ("\"archive\"", "\"archivd\""), ("\"name\"", "\"namd\"")] {
+            let record = parse("", json.replacen(intact, damaged, 1).as_bytes());
+            assert!(record.unreadable_reason().is_some(), "{damaged}");
+        }
+    }
+
+    #[test]
+    fn other_documents_are_not_damaged_receipts() {
+        let report = r#"{"tool":{"name":"veritar"},"archives":[]}"#;
+        for json in [r#"{"schemaVersion":2}"#, r#"{"archive":"a.tar","tool":"tar"}"#, "[1]", report] {
+            assert!(!parse("", json.as_bytes()).has_record(), "{json}");
+        }
     }
 }
