@@ -179,7 +179,7 @@ impl Archive {
         Self { input: Input::Hashed(Box::new(HashedInput { input: self.input, hasher, digests, threads })), ..self }
     }
 
-    /// Shares the lists of checksums that were read for other archives.
+    /// Makes the archive use the cache `lists`, so that a checksum list for several archives is read only once.
     #[must_use]
     pub fn sharing(self, lists: &Arc<FolderChecksums>) -> Self {
         Self { lists: Arc::clone(lists), ..self }
@@ -247,7 +247,8 @@ impl Archive {
         Self { backup_time: Some(time), ..self }
     }
 
-    /// Whether the archive may be unencrypted in any case, because it is a directory or is encrypted later.
+    /// Whether the archive is exempt from any requirement to be encrypted. That applies to a directory, and to bytes
+    /// that are encrypted after they have been verified.
     pub(crate) fn is_exempt_from_encryption(&self) -> bool {
         self.is_directory || self.is_encrypted_later
     }

@@ -65,7 +65,7 @@ impl BackupManifest {
         self.file.map(|(name, _)| name)
     }
 
-    /// Parses the manifest as if it were a member of the archive. The parser is the probe `checksums`.
+    /// Parses the manifest with the probe `checksums`, as if the manifest were a member of the archive.
     ///
     /// Returns the path for that member and the result of the probe. The result lists only the files of this part, and
     /// has a fault for each part that is missing.

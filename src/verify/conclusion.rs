@@ -150,7 +150,8 @@ impl ReadArchive {
 
     /// Moves the findings of all stages into one list.
     fn take_findings(&mut self, verified: &Verified, rules: &mut Evaluation, options: &VerifyOptions) -> Vec<Finding> {
-        // These two values depend on the findings of the stages, so they are computed before those are moved.
+        // The code further down empties the lists of findings. `is_intact` and `about_archive` need those lists, and so
+        // are computed first.
         let is_intact = self.read_outcome.is_complete()
             && self.read_outcome.all_findings().all(|finding| finding.severity < Severity::Error);
         let about_archive = [
@@ -181,38 +182,60 @@ impl ReadArchive {
 
     /// Warns that the user gave a secret, but nothing was encrypted.
     fn unused_secret(&self, verified: &Verified, rules: &Evaluation) -> Option<Finding> {
-        let is_reported = rules.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED);
-        let is_relevant = !rules.rule_sets.is_empty() && !is_reported && !verified.has_encrypted_members;
-        if is_relevant { self.read_outcome.unused_secret() } else { None }
+        // The rules may already have reported that the archive is not encrypted.
+        if rules.findings.iter().any(|finding| finding.code == &code::RULE_NOT_ENCRYPTED) {
+            return None;
+        }
+        // If no rule set applies, the archive is not known to be a backup. If members are encrypted, the secret may be
+        // meant for them.
+        if rules.rule_sets.is_empty() || verified.has_encrypted_members {
+            return None;
+        }
+        self.read_outcome.unused_secret()
     }
 
     /// Reports an archive from which no data could be restored.
     fn nothing_to_restore(&self, verified: &Verified, rules: &Evaluation, options: &VerifyOptions) -> Option<Finding> {
-        let MemberCounts { entries, directories, links, others, .. } = verified.inventory;
-        let is_incremental = self.read_outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL);
-        let has_something_to_restore = verified.has_data || others > 0;
-        // An archive without members has a finding of its own. An incremental one has no files if nothing changed.
-        if has_something_to_restore || entries == 0 || is_incremental {
+        if !self.lacks_data(verified) {
             return None;
         }
+        let members = &verified.inventory;
+        let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), describe_missing_data(members));
 
-        // The rules of a known product decide which members must have content. Such an archive is therefore reported
-        // here only if it has nothing but directories.
-        let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
-        let is_of_unknown_product = self.read_outcome.is_complete() && !options.rules.is_empty() && !has_product;
-        let has_only_directories = directories == entries;
-        let is_reported = is_of_unknown_product || has_only_directories;
-        if !is_reported {
-            return None;
+        // The rules of a known product decide which members must have content, so only the clearest case is reported
+        // for such an archive. The same applies if the product could not be determined.
+        if !self.is_of_unknown_product(rules, options) {
+            let has_only_directories = members.directories == members.entries;
+            return has_only_directories.then_some(finding);
         }
 
         // Several links may be a legitimate backup of a directory of links. A single link usually means that tar was
         // pointed at a symbolic link and did not follow it.
-        let may_be_backup_of_links = links > 1;
-        let is_failure = is_of_unknown_product && requires_data(options) && !may_be_backup_of_links;
-        let message = describe_missing_data(&verified.inventory);
-        let finding = Finding::new(&code::TAR_NO_FILES, Location::whole(), message);
-        Some(if is_failure { finding.with_severity(Severity::Error) } else { finding })
+        let may_be_backup_of_links = members.links > 1;
+        let is_error = requires_data(options) && !may_be_backup_of_links;
+        Some(if is_error { finding.with_severity(Severity::Error) } else { finding })
+    }
+
+    /// Whether the archive should have data, but none of its members has any.
+    fn lacks_data(&self, verified: &Verified) -> bool {
+        // An archive without any members is reported by the walk.
+        if verified.inventory.entries == 0 {
+            return false;
+        }
+        // An incremental archive has no files if nothing has changed since the previous backup.
+        if self.read_outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL) {
+            return false;
+        }
+        let has_devices_or_pipes = verified.inventory.others > 0;
+        !(verified.has_data || has_devices_or_pipes)
+    }
+
+    /// Whether the rule sets have seen the entire archive, and none of them has recognised a product.
+    fn is_of_unknown_product(&self, rules: &Evaluation, options: &VerifyOptions) -> bool {
+        let were_rules_tried = self.read_outcome.is_complete() && !options.rules.is_empty();
+        // The set `ARCHIVE_ONLY` accepts any archive, and describes no product.
+        let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
+        were_rules_tried && !has_product
     }
 
     /// Warns that an SQLite database has a write-ahead log whose changes were not checked.
@@ -252,8 +275,8 @@ fn requires_data(options: &VerifyOptions) -> bool {
     match options.selection {
         // This is the default, in which the archive must be a backup.
         RuleSelection::Auto => true,
-        // The user named the rule sets, so only they decide. For example, `--rules none` names the set that checks
-        // only for damage.
+        // The user chose the rule sets with `--rules`, and nothing beyond those rules is required. For example,
+        // `--rules none` asks only for a check for damage.
         RuleSelection::Named => false,
         // `--allow-unknown` selects this. Data is still required, unless the user has set a severity for the finding.
         RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
@@ -286,8 +309,9 @@ fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
         return;
     }
 
-    // With `./`, the pattern matches no other member of this name, and cannot be taken for an option.
     let literal = globset::escape(&String::from_utf8_lossy(&veritar_core::normalized(path))).replace('\\', "\\\\");
+    // The pattern `a.sql` would match that name in every directory, whereas `./a.sql` matches only at the top level.
+    // The prefix also keeps a name such as `-a.sql` from being parsed as an option.
     let pattern = shell_quoted(&format!("./{literal}"));
     let situation = match is_directory {
         true => "the problem is in this file only",

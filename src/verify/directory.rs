@@ -38,8 +38,8 @@ pub(crate) struct PackedDirectory {
     has_records: bool,
 }
 
-/// Files in the directory and in its direct subdirectories are compared with their sidecar checksums. Deeper files are
-/// not.
+/// A file is only compared with its records if its path within the directory has at most this many components, as
+/// `base/1.tar` has.
 const MAX_RECORD_DEPTH: usize = 2;
 
 impl PackedDirectory {
@@ -165,7 +165,8 @@ fn has_records(children: &[Child]) -> bool {
 #[derive(Debug)]
 pub(crate) struct ExcludedPaths<'a> {
     exclusions: &'a Exclusions,
-    /// The path of the directory, as the patterns see it.
+    /// The path of the packed directory, relative to the directory that the user named. The patterns are relative to
+    /// the latter.
     directory: Vec<u8>,
     /// The path of the directory in the archive.
     prefix: &'a [u8],
@@ -188,8 +189,8 @@ impl PathSelector for ExcludedPaths<'_> {
 /// Finds the parts of a PostgreSQL data directory that are stored elsewhere, behind symbolic links. These are the
 /// tablespaces, and perhaps the write-ahead log.
 ///
-/// Returns each target with its path in the tar. That path is the absolute one without the leading slash, which is how
-/// tar stores these directories in a manual backup.
+/// Returns the target of each link, and the path that the target gets in the tar. For `/mnt/space`, that path is
+/// `mnt/space`, just as if the user had run tar on it.
 fn linked_parts(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let tablespaces = std::fs::read_dir(directory.join("pg_tblspc")).into_iter().flatten().flatten();
     let links = tablespaces.map(|link| link.path()).chain([directory.join("pg_wal")]);

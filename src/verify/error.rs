@@ -67,7 +67,8 @@ pub struct Damaged {
 impl fmt::Display for Damaged {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let archive = escaped(self.archive.as_bytes());
-        // The most severe finding is shown. Among equals, the outermost layer wins, because it causes the others.
+        // The most severe finding is shown. If several are equally severe, the one in the outermost layer is chosen,
+        // because damage there causes the findings in the inner layers.
         let worst =
             self.findings.iter().max_by_key(|finding| (finding.severity, std::cmp::Reverse(finding.location.depth)));
         match worst {

@@ -36,15 +36,17 @@
 //!
 //! # Design
 //!
-//! - The same data gets the same verdict wherever it is stored. A directory that a rule set recognises is packed while
-//!   it is read (`directory.rs`). Sidecar files that belong to the backup are read like further members
-//!   (`sidecars.rs`). Every member is classified and checked like a separate file (`content`), whether or not a rule
-//!   describes it.
+//! - The same data gets the same verdict wherever it is stored. A directory that a rule set recognises is converted
+//!   into a tar stream, which is verified like any archive (`directory.rs`). Sidecar files that belong to the backup
+//!   are read like further members (`sidecars.rs`). Every member is classified and checked like a separate file
+//!   (`content`), whether or not a rule describes it.
 //! - `grading.rs` is the one place that decides the final severity of a finding. No finding is removed.
 //! - The content digest covers the type, path, size, link target and content of every member. It does not depend on the
 //!   layers around them. MD5 and SHA-1 are only computed for listings, and are kept out of [`Digests`].
-//! - Hashing takes nine tenths of the time for a plain tar. `--archive-hash none` halves it.
-//! - A salvaged archive has new, valid checksums, so it would pass. It is therefore marked in a global header.
+//! - Hashing takes nine tenths of the time for a plain tar. Each byte is hashed twice: for the archive file, and for
+//!   its member. `--archive-hash none` omits the digest of the file, and so halves the hashing time.
+//! - Salvaging copies the readable members of a damaged archive into a new one. Members may be missing or wrong, yet
+//!   the new archive has valid checksums and would pass. A global header therefore marks it as salvaged.
 //! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its
 //!   recipients are rarely at hand during a restore.
 
@@ -122,12 +124,14 @@ pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests};
 
-// An outcome contains these. They are repeated here so that reports need no dependency on the readers.
+// These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the
+// crates that define them.
 pub use veritar_archive::WalkSummary;
 pub use veritar_archive::tar::ByteCounts;
 pub use veritar_envelope::LayerReport;
 
-// The options contain these. They are repeated here so that audits need no dependency on their crates.
+// These types occur in the options. They are re-exported so that `veritar_audit` need not depend on the crates that
+// define them.
 pub use veritar_envelope::TrustPolicy;
 pub use veritar_rule::RuleSelection;
 

@@ -97,7 +97,8 @@ impl OuterArchives {
                 return Ok((None, Self(readings)));
             }
 
-            // Only the innermost archive reports its progress.
+            // An outer archive gets counters that nobody reads, because only the progress of the innermost archive is
+            // shown.
             let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
             let reader = ArchiveReader::open(archive, &options, secrets)?;
             let (sender, receiver) = sync_channel(QUEUED_CHUNKS);
@@ -185,7 +186,8 @@ fn share(
     waive: fn(&mut ReadOutcome),
 ) {
     let is_innermost_protected = is_protected(innermost);
-    // The loop goes from the outside in, so this stays true for everything inside the first protected archive.
+    // The loop goes from the outside in. `is_covered` becomes true at the first protected archive, and stays true for
+    // everything inside it.
     let mut is_covered = false;
     for archive in outer {
         is_covered |= is_protected(&archive.result.outcome);

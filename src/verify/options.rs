@@ -70,7 +70,7 @@ pub struct Progress {
     total_bytes: OnceLock<u64>,
     members: AtomicU64,
     is_walking: AtomicBool,
-    /// Whether [`Self::member`] has been called. Until then, the field `member` is not updated.
+    /// Whether anyone has asked for the path of the current member. Until then, that path is not stored.
     is_watched: AtomicBool,
     member: Mutex<Vec<u8>>,
 }

@@ -192,7 +192,8 @@ impl ArchiveReader {
             }
         };
 
-        // If salvaging gave up at a limit, it has not seen the rest of the file, which may well be damaged.
+        // If salvaging gave up at a limit, it has not seen the rest of the file. The file is then read again without
+        // salvaging, so that any damage in the rest is still reported.
         let is_stopped_by_limit =
             stack.is_none() && outcome.all_findings().any(|finding| finding.code == &code::LIMIT_REACHED);
         if is_stopped_by_limit && let Some(file) = file_to_salvage {
@@ -354,8 +355,8 @@ impl ArchiveReader {
             ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
             ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
             _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
-            // The backup program duplicity writes no regular end marker. That is only tolerated inside a layer, because
-            // the layer then detects a truncation.
+            // The backup program duplicity writes no regular end marker, so its tars look truncated. The missing marker
+            // is only tolerated inside a layer, because a real truncation would also damage that layer.
             _ if self.is_by_duplicity && !stack.formats.is_empty() => {
                 walk_open_ended_tar(&mut *stack.layer, options, &mut collector)
             }
@@ -410,8 +411,8 @@ impl ArchiveReader {
 
 /// Chooses the code for content that is not an archive. `detected` is the code from the detection of its format.
 ///
-/// An unknown format is merely unrecognised. But a short text or an error message in place of a backup shows that the
-/// backup failed.
+/// Content in an unknown format makes the verdict inconclusive. A short text or an error message under the name of a
+/// backup gets another code, because it shows that the backup failed.
 fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileName<'_>) -> &'static Code {
     let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
     let is_failed_backup = is_text && treatment(kind, name.promise(), ContentOrigin::Named) == Treatment::Fail;

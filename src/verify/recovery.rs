@@ -18,7 +18,8 @@ use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
 use crate::verification::VerifyOptions;
 
-/// Up to this size, the repair is tried in memory. A larger archive gets a recommendation with a caveat instead.
+/// Up to this size, the repair is tried in memory to find out whether the PAR2 files are stale. For a larger archive,
+/// the message just warns that they may be.
 const MAX_TRIAL_BYTES: u64 = 32 << 20;
 
 /// An *area* is the part of a finding code before the slash. The findings in these areas are about the data that was
@@ -147,8 +148,8 @@ impl Advice<'_> {
 
 /// Whether the repair is cheap enough to try in memory.
 ///
-/// PAR2 files can cover several archives, and a trial reads all of them. If more than one is damaged, each would get
-/// such a trial, so none is made.
+/// PAR2 files can cover several archives, and a trial reads all of those archives. If many of them are damaged, a trial
+/// for each would take too long. No trial is therefore made if another covered archive is damaged.
 fn is_trial_affordable(content: &dyn ReadAt, assessment: &ParityAssessment) -> bool {
     assessment.damaged_elsewhere == 0 && content.size().max(assessment.original_bytes) <= MAX_TRIAL_BYTES
 }

@@ -47,9 +47,10 @@ impl<'a> RelaxedChecks<'a> {
             let file = escaped(set.file_name().as_bytes());
             // A user's rule set can replace a built-in one in two ways. The first is to have the same ID.
             let has_built_in_id = built_in.is_some();
-            // The second is to be used in place of another set. `is_only_match` says that no other set recognised
-            // the archive. If the user named the set, the others were never tried, so it is assumed that one of them
-            // would have applied if veritar has rules for the same product.
+            // The second is to be chosen although another set also recognises the archive, in which case
+            // `is_only_match` is false. That field is also false for a set that the user named, because no other set
+            // was tried. A named set therefore counts as a replacement only if veritar has its own rules for the
+            // product.
             let is_named = options.selection == RuleSelection::Named;
             let displaces_other_set = || match is_named {
                 true => !applied.is_only_match && is_known_product(set.product()),

@@ -44,7 +44,8 @@ impl<T> Unsettled<T> {
         if outcome.is_forged {
             outcome.summary = None;
         }
-        // This comes after `discard_untrusted`, which would take a truncation for a mere consequence of the limit.
+        // If salvaging gave up at a limit, a second read has looked for damage. Its findings are added only now,
+        // because `discard_untrusted` would have dropped a truncation as a mere consequence of that limit.
         outcome.add_damage_without_salvaging();
         // The comparisons with records are about the archive file itself, so they remain valid if a layer fails.
         outcome.findings.append(&mut outcome.records.findings);

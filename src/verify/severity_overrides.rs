@@ -43,9 +43,9 @@ impl SeverityOverrides {
     #[must_use]
     pub fn apply(&self, finding: Finding) -> Finding {
         match self.get(finding.code) {
-            // A *fixed* code reports damage or unread bytes, and its errors are never lowered. `set` cannot prevent all
-            // such attempts, because some of these codes are warnings by default and become errors only in certain
-            // cases.
+            // A *fixed* code reports damage or unread bytes, and its errors are never lowered. `set` refuses to lower a
+            // fixed code that is an error by default. The check here covers the fixed codes that are warnings by
+            // default, and become errors only in certain cases.
             Some(_) if finding.code.is_fixed() && finding.severity == Severity::Error => finding,
             Some(severity) => finding.with_severity(severity),
             None => finding,

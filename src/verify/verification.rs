@@ -265,7 +265,8 @@ pub fn verify_inside(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Outcome>, Error> {
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
-    // Only the outermost archive is a file. The loop below therefore passes this location to the first outcome alone.
+    // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
+    // which leaves `None` for the inner archives.
     let mut location = archive.location.clone();
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
     let mut innermost = innermost.map(|archive| read_with_sidecars(archive, options, secrets, MemberDigests::Discard));
@@ -279,7 +280,8 @@ pub fn verify_inside(
     for OuterArchive { file_name, result } in outer {
         let (outcome, content) = result.into_parts();
         let is_member_read = content.as_ref().is_some_and(|content| content.is_member_read);
-        // The last iteration sets the final value, from the archive that directly contains the innermost one.
+        // An SQLite log matters only in the archive that directly contains the innermost one. That archive comes last
+        // in the loop, so its value overwrites those of the earlier iterations.
         if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
             innermost.has_write_ahead_log = content.has_write_ahead_log;
         }

@@ -77,7 +77,8 @@ impl ChecksumList {
     fn add(&mut self, file: ListedFile) {
         let sha256 = file.digest.filter(|(algorithm, _)| *algorithm == ChecksumAlgorithm::Sha256);
         let sha256 = sha256.and_then(|(_, digest)| digest.try_into().ok());
-        // Both spellings are in the composed form of Unicode (NFC). In `unix`, backslashes have also become slashes.
+        // The name gets two spellings, both in the composed form of Unicode (NFC). `written` keeps any backslashes, and
+        // `unix` has slashes in their place.
         let written = composed(&file.name);
         let unix = unix_name(&file.name);
         if is_garbled(&unix) {
@@ -133,8 +134,8 @@ impl ChecksumList {
         }
     }
 
-    /// Explains why the list may be meant to cover the archive, although no line matches. For example, a name in the
-    /// list may be garbled. Returns `None` if the list is clearly about other files.
+    /// Handles a list in which no line matches the archive. Returns a reason to think that the list was meant to cover
+    /// the archive anyway, such as a garbled name. Returns `None` if the list is clearly about other files.
     fn reason_for_doubt(&self, paths: &[PathBuf]) -> Option<String> {
         if self.lines.is_empty() {
             return Some("it has no SHA-256 checksums".to_owned());
@@ -145,7 +146,8 @@ impl ChecksumList {
         if self.unknown_lines > 0 {
             return Some(format!("{} of its lines have an unknown format", self.unknown_lines));
         }
-        // Names that differ in case are the same file on Windows, but not on Unix.
+        // `lines_with_name` ignores case and `has_file_name` does not, so this finds `A.TAR` listed for `a.tar`. Those
+        // are the same file on Windows, but not on Unix.
         if self.lines_with_name(paths).iter().any(|line| !line.has_file_name(paths)) {
             return Some("its file name differs in upper and lower case; write it again with `sha256sum`".to_owned());
         }

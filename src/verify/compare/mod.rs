@@ -31,7 +31,8 @@ pub struct Record {
     /// The name of the file or option that the record comes from.
     origin: String,
     content: RecordContent,
-    /// Whether the user asked for this comparison with an option. It is then an error if the comparison is impossible.
+    /// Whether an option such as `--checksums` asked for this comparison. If such a comparison is impossible, the
+    /// finding is an error.
     is_required: bool,
     /// Whether the record is older than the archive.
     is_older: bool,
@@ -190,8 +191,8 @@ impl Record {
         if let RecordContent::Signatures(signatures) = &self.content { Some(signatures) } else { None }
     }
 
-    /// Whether the record may describe an earlier archive with the same name. If the archive matches another record,
-    /// a mismatch with this one is then ignored.
+    /// Whether the record may describe an earlier archive with the same name, as an old `SHA256SUMS` may. A mismatch
+    /// with such a record is ignored if the archive matches another record.
     #[doc(hidden)]
     pub fn may_be_outdated(&self) -> bool {
         self.is_directory_wide

@@ -10,8 +10,9 @@ use crate::document::{Receipt, TOOL_NAME, parse_json};
 pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
     match Receipt::parse(json) {
         Ok(receipt) => {
-            // A receipt without a time is parsed as if it had been written in 1970.
-            let backup_time = Some(receipt.created.as_second()).filter(|time| *time > 0);
+            // If the field `created` is missing, the parser fills in 0. That value means that the time is unknown.
+            let created = receipt.created.as_second();
+            let backup_time = if created > 0 { Some(created) } else { None };
             Record { backup_time, ..Record::new(origin, digests(&receipt)) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {

@@ -1,7 +1,8 @@
 //! Passes the content of a member to the code that verifies it as an inner archive.
 //!
-//! The outer archive pushes its content, but an archive is read by pulling. A small member is therefore collected
-//! first, and a large one is read on another thread.
+//! The walk of the outer archive calls `Feed::update` with each piece of the member. The reader of the inner archive
+//! works the other way round: it asks its source for bytes, and waits until they come. To connect the two, a small
+//! member is collected in memory first, and a large one is verified on another thread.
 
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -92,7 +93,7 @@ impl InnerThread {
             match self.events.recv() {
                 Ok(Event::TookChunk) => self.queued -= 1,
                 Ok(Event::NeedsSecrets(reply)) => drop(reply.send(secrets.fetch().clone())),
-                // The thread needs no more content.
+                // The channel is closed, so the inner thread has ended and needs no more content.
                 Err(_) => return,
             }
         }

@@ -56,7 +56,7 @@ impl InnerOptions {
         let allow_unauthenticated = outer.read.trust.allow_unauthenticated;
         let read = ReadOptions {
             limits,
-            // The signature that the user requires is that of the outer archive.
+            // The certificates are left out, because the user requires a signature only for the outer archive.
             trust: TrustPolicy { allow_unauthenticated, ..TrustPolicy::default() },
             threads: 1,
             hashes: HashAlgorithms::default(),
@@ -71,7 +71,8 @@ impl InnerOptions {
             rules: Vec::new(),
             selection: RuleSelection::Auto,
             fail_on_warning: false,
-            // The user's severities apply when the outer archive reports the findings.
+            // The user's severities are left out here. They are applied later, when the findings are reported for the
+            // outer archive.
             severities: SeverityOverrides::default(),
             previous_bytes: None,
             judged_content: outer.judged_content.clone(),
@@ -137,9 +138,10 @@ impl InnerArchive {
             return self.verify_container(reader, kind, secrets);
         }
 
-        // The decoded content is not a backup. Many formats begin with a compressed stream and continue with something
-        // else, which would look like damage to the layer. The check therefore only continues if a suffix such as `.gz`
-        // shows that the member is just a compressed file, or if the content is empty.
+        // The decoded content is not a backup, so only the layers remain to be checked. That could cause a false alarm,
+        // because many file formats begin with a compressed stream and continue with other data. The layers are
+        // therefore only checked in two cases: a suffix such as `.gz` shows that the member is just a compressed file,
+        // or the decoded content is empty.
         let may_be_other_format = !name.has_layer_suffix() && kind != ContentKind::Empty;
         if self.kind == ContentKind::PossibleLayer || may_be_other_format {
             return Ok(MemberResult::with_data());
@@ -212,7 +214,8 @@ impl InnerArchive {
                 continue;
             }
 
-            // A limit is passed on like a failure, because the user can raise it.
+            // Failures of the inner archive are reported for the member. So is a limit that was reached, because the
+            // user needs to learn of the limit in order to raise it.
             let is_failure_or_limit = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
             let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
             let is_inconclusive_archive = !is_failure_or_limit && !is_single_file;

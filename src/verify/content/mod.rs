@@ -7,7 +7,7 @@
 //! ```
 //! A *probe* is a parser that checks one kind of content. The first bytes of a member are called its *head*.
 //!
-//! These checks do not depend on the rules. A rule can add checks to a member, but never removes these.
+//! These checks do not depend on the rules. A rule can only add further checks to a member.
 
 mod counts;
 mod feed;
@@ -163,8 +163,8 @@ impl<'s> ContentCheck<'s> {
         }
     }
 
-    /// Returns whether this check needs the zeros of the next hole in a sparse member. The verifier asks this before a
-    /// very large hole, which it only skips if no check needs the zeros.
+    /// Returns whether the content check needs the next *hole* of a sparse member, which is a run of zeros that the
+    /// archive does not store. The verifier skips a very large hole if no check needs it.
     ///
     /// A member that is not classified yet is classified now, with zeros for the rest of its head.
     pub(crate) fn needs_hole(&mut self) -> bool {

@@ -135,10 +135,11 @@ enum Hashing {
 
 impl Hashing {
     fn start(source: &dyn Source, hasher: ArchiveHasher, threads: usize) -> Self {
-        // Calling `shared_bytes` makes the pages of the file stay in memory, so it is avoided if nothing is hashed.
         if !hasher.is_needed {
             return Self::None;
         }
+        // A mapped file normally releases its pages after they are read. Calling `shared_bytes` turns that off, so the
+        // call is made only now that hashing is known to be needed.
         match source.shared_bytes() {
             Some(bytes) if threads > 1 => match FileHasher::start(bytes.clone(), hasher.clone()) {
                 Ok(thread) => Self::Thread(thread),
@@ -233,7 +234,7 @@ impl Source for HashedSource {
             return Ok(skipped);
         }
 
-        // Skipped bytes must still pass through the hasher.
+        // A streaming hasher sees only the chunks that are taken, so the bytes are taken instead of skipped.
         let mut skipped = 0;
         while skipped < count {
             let at_most = usize::try_from(count - skipped).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);

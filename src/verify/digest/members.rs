@@ -4,8 +4,8 @@
 //! its own queue of pieces, which one worker at a time hashes in order. Each member has a *slot* for its result, so
 //! that results are returned in the order of the archive.
 //!
-//! The *budget* of the pool limits the bytes that wait for a worker. The reader spends from it when it queues content,
-//! and blocks if it is used up. A worker refunds the bytes once it has hashed them.
+//! The *budget* of the pool limits the bytes that wait for a worker. Content is charged to the budget when it is
+//! queued, and refunded when it has been hashed. The reader blocks while the budget is used up.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -28,7 +28,8 @@ const BATCH_MEMBERS: usize = 512;
 const BUFFERED_HEADER_BYTES: usize = 1 << 10;
 /// The maximum number of results that wait for an earlier one. Each takes about 250 bytes.
 const MAX_PENDING: usize = 1 << 14;
-/// The maximum total size of the caller's values that wait with those results.
+/// The caller attaches a value, such as a path, to each member. This is the maximum total size of the values in all
+/// slots.
 const MAX_PENDING_BYTES: usize = 4 << 20;
 
 /// The content of a member that will be hashed.
@@ -361,7 +362,8 @@ struct MemberQueueState {
     hasher: Option<DigestHasher>,
     /// Whether a worker runs this queue or is about to.
     is_running: bool,
-    /// Whether the member is complete. This is `None` until the last piece has been queued.
+    /// It is `None` while more pieces may come. After the last piece, it is `Some(true)` for a complete member and
+    /// `Some(false)` for a truncated one.
     closed: Option<bool>,
 }
 

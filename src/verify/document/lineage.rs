@@ -41,12 +41,12 @@ pub struct LastBackup<'r> {
 pub enum Succession<'r> {
     /// No host has written the series yet.
     First,
-    /// The name is the current name of a lineage.
+    /// The host has the current name of a lineage, and so continues that lineage.
     Continues(LastBackup<'r>),
-    /// The name is new, and there is only one lineage that it can continue.
+    /// The host name is new. There is only one lineage, so its host is assumed to have been renamed.
     Renamed(LastBackup<'r>),
-    /// The backup starts a new lineage. Either a name that seemed to have been given up is in use again, or the name is
-    /// new and there are several lineages that it could continue.
+    /// The backup starts a new lineage. This happens if a former name of a renamed host is in use again. It also
+    /// happens if the name is new and there are several lineages, because it is then unknown which host was renamed.
     OtherHost,
 }
 

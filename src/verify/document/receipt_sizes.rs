@@ -14,7 +14,8 @@ impl Receipt {
     pub fn inherit_sizes(&mut self, series: &[Receipt]) {
         let mut sizes = Vec::new();
         for earlier in series.iter().filter(|earlier| earlier.has_passed()) {
-            // The history in a receipt also covers backups whose receipts have been deleted.
+            // If `earlier` has its own list of sizes, that list replaces the sizes collected so far. It is more
+            // complete, because it includes backups whose receipts have since been deleted.
             if !earlier.earlier_content_bytes.is_empty() {
                 sizes.clone_from(&earlier.earlier_content_bytes);
             }
@@ -66,7 +67,8 @@ impl Receipt {
 
         match previous.verified? {
             VerifiedBytes::AsWritten => Some(previous.bytes),
-            // `previous.bytes` is the size after compression. Only the report has the size before it.
+            // The verified bytes were not yet compressed or encrypted, so their size differs from `previous.bytes`.
+            // Only the report states it.
             VerifiedBytes::BeforeEncryption => Some(previous.archive_report()?.bytes),
         }
     }

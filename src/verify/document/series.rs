@@ -63,8 +63,8 @@ pub struct Decision {
     /// The time at which the series was ended. No new backups are expected after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<Timestamp>,
-    /// The identifiers of secrets that are no longer needed. Earlier releases use this field instead of `accepted`, so
-    /// it is ignored if `accepted` is set.
+    /// The identifiers of secrets that are no longer needed. This field is the predecessor of `accepted`, and is kept
+    /// for earlier releases. It is ignored if `accepted` is set.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub released_secrets: BTreeSet<String>,
     /// The last change of host or secret that the user has accepted. It is stored in
@@ -188,8 +188,9 @@ impl SeriesDecisions {
 
     /// Returns the lineages of the hosts that wrote `receipts`, by series name and machine identifier.
     pub fn lineages<'r>(&'r self, receipts: impl Iterator<Item = &'r Receipt>) -> LineagesByMachine<'r> {
-        // Two kinds of receipts are skipped: those of refused runs, which have no sequence number, and those of a host
-        // that has been replaced, which say nothing about the remaining hosts.
+        // Two kinds of receipts are skipped. A run that was refused has the sequence number 0. A host that the user has
+        // replaced by another one says nothing about the remaining hosts. For the receipts of such a host, `host_of`
+        // returns the replacement.
         let is_evidence = |receipt: &&Receipt| receipt.sequence > 0 && self.host_of(receipt) == receipt.host();
         let mut receipts: Vec<&Receipt> = receipts.filter(is_evidence).collect();
         receipts.sort_by_key(|receipt| self.writing_order(receipt));

@@ -33,7 +33,8 @@ const MAX_SETS: usize = 4;
 /// The maximum number of PAR2 file names that are taken from a receipt. Checking each name can take a request.
 const MAX_NAMES_FROM_RECEIPT: usize = 4;
 
-/// A block size up to this one is always accepted. A larger one must not exceed the largest file involved.
+/// A block size up to this one is always accepted. A larger block size is only accepted if the archive or one of its
+/// PAR2 files is at least as large as a block.
 const PLAUSIBLE_BLOCK_BYTES: u64 = 16 << 20;
 
 /// A set that covers the archive.
@@ -73,7 +74,8 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
         let groups = groups(archive, &identity, level, directories);
         let mut covering: Vec<(Match, &Group)> =
             groups.iter().filter_map(|group| Some((best_match(group, &identity)?, group))).collect();
-        // The group that is named after the archive comes first. The others follow from the strongest match on.
+        // The group that is named after the archive comes first. The other groups follow, sorted from the strongest
+        // match to the weakest.
         covering.sort_by_key(|(reason, group)| (!group.has_archive_name, *reason));
 
         let mut sets = Vec::new();
@@ -251,7 +253,8 @@ fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> R
 /// Identifies the archive among the files of `set`. Returns `None` if the set does not cover it.
 fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option<FoundSet> {
     let files: Vec<FileDescription> = set.files.iter().map(CoveredFile::description).collect();
-    // The archive and its PAR2 files may have been renamed together.
+    // If the PAR2 files are named after the archive and cover just one file, that file is the archive. Its name in the
+    // set is not compared, because the archive and its PAR2 files may have been renamed together.
     let is_only_file = group.has_archive_name && files.len() == 1;
     let (archive_index, reason) = if is_only_file { (0, Match::Path) } else { identity.find(&files, group.level)? };
 
@@ -259,8 +262,8 @@ fn found_set(set: RecoverySet, group: &Group, identity: &Identity<'_>) -> Option
     let base_level = match reason {
         // The name in the set says where the archive is. For `a/b/ARCHIVE`, the base directory is two levels up.
         Match::Path | Match::FileName => depth_in_set,
-        // The archive was renamed, and may have been moved deeper than its old name says. The base directory is never
-        // below the PAR2 files, so it is at least as far up as they are.
+        // The archive was renamed, and may also have been moved into a subdirectory, so `depth_in_set` can be too
+        // small. The PAR2 files give a second lower bound, because the base directory is their directory or one above.
         _ => group.level.max(depth_in_set),
     };
     Some(FoundSet { set, archive_index, reason, base_level, volumes: group.volumes.clone() })

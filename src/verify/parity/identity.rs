@@ -87,8 +87,9 @@ impl<'a> Identity<'a> {
     fn by_name(&self, file: &FileDescription, level: usize) -> Option<Match> {
         let name = String::from_utf8_lossy(&file.name);
         let name: Vec<String> = parts(&name).map(str::to_owned).collect();
-        // Names are relative to the directory of the PAR2 files or to one above it. If those files are two levels above
-        // the archive, its name is therefore `a/b/ARCHIVE` or longer, and a plain `ARCHIVE` is another file.
+        // The base directory is that of the PAR2 files, or one above. Suppose that the PAR2 files are two levels above
+        // the archive. The set must then call the archive `a/b/ARCHIVE` or something longer, and a plain `ARCHIVE` in
+        // the set is another file.
         if name.len() > level && self.path.ends_with(&name) {
             return Some(Match::Path);
         }

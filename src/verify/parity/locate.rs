@@ -58,7 +58,8 @@ pub(super) fn blocks(
         search.scan(gap.start.saturating_sub(block_bytes - 1)..gap.end)?;
     }
 
-    // A lost block can be replaced by any block with the same content.
+    // Fill in the blocks that were not at their original offset. They are looked up by MD5, so any block with the same
+    // content will do.
     for (location, block) in locations.iter_mut().zip(&original.blocks) {
         *location = location.or_else(|| search.found.get(&block.md5).copied());
     }

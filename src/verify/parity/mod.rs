@@ -261,7 +261,8 @@ impl Parity {
         });
         let best = best.ok_or_else(|| ParityError::read(&self.archive)(io::ErrorKind::NotFound.into()))?;
 
-        // One intact block can replace any number of equal blocks, so small inputs could describe a huge output.
+        // Limit the size of the output. PAR2 files can describe a huge file in which all blocks are equal, and one
+        // intact block would then be enough to write all of it.
         let ParityAssessment { original_bytes, block_bytes, recovery_blocks, .. } = best.assessment;
         let available_bytes = damaged.size().saturating_add(block_bytes.saturating_mul(to_u64(recovery_blocks)));
         if best.assessment.suffices() && original_bytes.saturating_sub(available_bytes) > self.max_growth_bytes {

@@ -97,8 +97,9 @@ pub(super) struct Packets {
 #[derive(Default)]
 pub(super) struct SetPackets {
     main: Option<Vec<u8>>,
-    /// The bodies of the description packets, by file ID. `checksums` has the same keys.
+    /// The bodies of the description packets, by file ID.
     descriptions: BTreeMap<Hash, Vec<u8>>,
+    /// The bodies of the checksum packets, by file ID.
     checksums: BTreeMap<Hash, Vec<u8>>,
     recovery: BTreeMap<u32, RecoveryBlock>,
 }
@@ -114,7 +115,8 @@ impl Packets {
             Packet::Description(body) => insert_by_file_id(&mut set.descriptions, body),
             Packet::Checksums(body) => insert_by_file_id(&mut set.checksums, body),
             Packet::Recovery { exponent, offset, bytes } => {
-                // Exponents that differ by `ORDER` give the same recovery block.
+                // The powers in the finite field repeat after `ORDER` steps, so exponents that differ by `ORDER` give
+                // the same recovery block.
                 let exponent = exponent.checked_rem(ORDER).unwrap_or(0);
                 let previous = set.recovery.insert(exponent, RecoveryBlock { volume, offset, bytes });
                 // The data of a recovery block stays in its file, so a new one costs only its map entry.

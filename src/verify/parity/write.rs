@@ -56,7 +56,8 @@ pub(super) struct Writer<'a> {
     pub(super) watch: &'a mut (dyn FnMut(&[u8]) -> io::Result<()> + Send),
 }
 
-/// A recovery packet whose data is still being written. Its header is written last, because it contains the MD5.
+/// A recovery packet whose data is still being written. The header is written last, because it contains the MD5 of that
+/// data.
 struct OpenPacket {
     /// The offset of the packet in the volume.
     position: u64,

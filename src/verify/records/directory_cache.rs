@@ -1,8 +1,8 @@
 //! Caches checksum lists such as `SHA256SUMS`, which cover all archives in a directory.
 //!
 //! A list is read once for all archives, and again when it changes. The names of the checksum files in a directory are
-//! cached in the same way. That is only needed for *unusual names*, such as `hashes.txt`, because the usual ones
-//! (`NAME.sha256` and `SHA256SUMS`) can be tried without listing the directory.
+//! cached in the same way. Those names are only needed to find files with *unusual names*, such as `hashes.txt`,
+//! because the usual ones (`NAME.sha256` and `SHA256SUMS`) can be tried without listing the directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -143,7 +143,7 @@ fn directory_key(archive: &ArchivePath) -> PathBuf {
     {
         return directory;
     }
-    // The path of a made-up file `x` serves as a key for its directory.
+    // Replacing the file name by `x` gives the same key for all files in a directory.
     archive.with_file_name("x").map(|sibling| sibling.name().into()).unwrap_or_default()
 }
 

@@ -72,7 +72,7 @@ fn possible_records(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> V
 /// Removes from `paths` the sidecar files that belong to archives in `paths`. A shell pattern such as `DIRECTORY/*`
 /// matches receipts, checksum files and PAR2 files as well as the archives.
 pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &ArchivePath> {
-    // The path of a made-up file `x` serves as a key for its directory.
+    // An `ArchivePath` always names a file. To compare directories, each file name is therefore replaced by `x`.
     let directory = |path: &ArchivePath| path.with_file_name("x");
     let is_par2 = |path: &ArchivePath| path.file_name().and_then(par2_base).is_some();
     let is_archive = |path: &ArchivePath| !is_record(path) && !is_par2(path);

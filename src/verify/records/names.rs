@@ -36,8 +36,8 @@ const ALGORITHMS: [&str; 7] = ["sha256", "sha512", "sha384", "sha1", "sha", "md5
 /// The names of checksum lists that do not mention an algorithm.
 const LISTS: [&str; 8] = ["checksum", "checksums", "hashes", "filehash", "filehashes", "sums", "shasums", "shasums256"];
 
-/// The maximum number of freely named lists, such as `monday.sha256`, in one directory. If there are more, they are
-/// assumed to be left over from deleted archives, and none is read.
+/// The maximum number of freely named lists, such as `monday.sha256`, in one directory. Such a file matches no archive
+/// by name. If there are more, they probably belonged to archives that were deleted, and none of them is read.
 const MAX_FREELY_NAMED_LISTS: usize = 8;
 
 /// Returns the kind of the sidecar file with this name, and the name of the archive that it describes. The archive name

@@ -74,7 +74,7 @@ struct ListedDirectory {
 impl Par2Directories {
     /// Returns the PAR2 files in the directory of `file`.
     pub(super) fn in_directory_of(&self, file: &ArchivePath) -> io::Result<Arc<Par2Files>> {
-        // The path of a made-up file `x` serves as a key for its directory.
+        // Replacing the file name by `x` gives the same key for all files in a directory.
         let name = file.with_file_name("x").map(|sibling| sibling.name()).unwrap_or_default();
         let modified = file.file().and_then(|path| path.with_file_name(".").metadata().ok()?.modified().ok());
 

@@ -132,8 +132,8 @@ impl ImageTables {
             }
         }
 
-        // A blob stays in the first list that it is added to, so the following steps go from the highest priority to
-        // the lowest.
+        // `locations.list` skips a blob that is already in some list. The order of the following steps therefore
+        // decides whether a blob with several roles counts as optional or as unused.
         let mut unused = Vec::new();
         let mut optional = Vec::new();
         let mut manifests: Vec<(&ManifestKey, &Manifest)> = self.manifests.iter().collect();
@@ -176,7 +176,7 @@ impl BlobLocations<'_> {
             let known = self.blobs.iter().skip(start).take_while(|known| known.sha256 == blob.sha256);
             let length = list.len();
             list.extend(known.map(|known| Blob { bytes: known.bytes.max(blob.bytes), ..*known }));
-            // A blob without a row is stored under its digest.
+            // If the table `blobs` has no row for this digest, the blob is stored under the digest itself.
             if list.len() == length {
                 list.push(*blob);
             }

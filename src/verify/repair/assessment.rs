@@ -134,7 +134,8 @@ pub fn assess_members(
         mark_damaged_unless_digest_matches(&mut members);
     }
 
-    // A list inside the archive can name files that were never packed, so only the user's lists are used here.
+    // Only the user's lists can show that a member is missing. A list inside the archive may name files that were never
+    // packed.
     let missing = missing_members(expected, &members);
     let has_errors = has_errors(&outcome, &summary);
     let differs_from_lists = !missing.is_empty() || members.iter().any(contradicts_list);
@@ -162,8 +163,8 @@ pub fn assess_members(
     Ok(assessment)
 }
 
-/// Handles a single file with a gap. It has no headers that show whether its start or end was lost, so only a digest
-/// can confirm it.
+/// Handles content that is a single file, such as a dump, and has a gap. Without tar headers, nothing shows whether the
+/// gap lies within the file. The file therefore counts as damaged unless it matches a digest.
 fn mark_damaged_unless_digest_matches(files: &mut [AssessedMember]) {
     for file in files {
         if file.facts.comparison != ListComparison::Match {

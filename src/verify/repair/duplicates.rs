@@ -80,11 +80,12 @@ struct Duplicates<'a> {
 }
 
 impl Duplicates<'_> {
-    /// Marks a member as suspect if the next copy has the same header but different content. `indices` are the
-    /// positions of all members with one path.
+    /// Marks a member as suspect if the next member with its path has the same header but different content. `indices`
+    /// are the positions of all members with one path.
     ///
-    /// This happens when a faulty transfer repeats a range of the archive. The member that crosses the end of that
-    /// range is completed with bytes from the start of the range, and can still pass every other check.
+    /// Such a pair arises if a faulty transfer jumps back and sends a range of the archive twice. The member that was
+    /// being sent at the jump begins correctly, but continues with earlier bytes. It can still pass every other check,
+    /// and its correct copy follows later.
     fn doubt_repeated_headers(&self, members: &mut [AssessedMember], indices: &[usize]) {
         for pair in indices.windows(2) {
             let (earlier, later) = (&members[pair[0]], &members[pair[1]]);

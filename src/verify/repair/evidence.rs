@@ -4,9 +4,9 @@
 //! checksums of the layers, the digests in lists, and the *framing* of the member, which is its header, its padding and
 //! the header that follows.
 //!
-//! A matching checksum of a layer does not rule out damage that happened before the archive was compressed, so the
-//! other two kinds can overrule it. A [`Condition`] is greater the worse it is, so `max` picks the worse of two
-//! conditions.
+//! A member may have been damaged before the archive was compressed, and the checksum of the layer then still matches.
+//! Lists and framing can therefore overrule that checksum. A [`Condition`] is greater the worse it is, so `max` picks
+//! the worse of two conditions.
 //!
 //! A *gap* is a position at which bytes are missing. An *extension header* precedes the main header of a member and
 //! holds what does not fit into it, such as a long name. An *initramfs* is a Linux boot image, which consists of
@@ -55,7 +55,7 @@ impl ArchiveEvidence<'_> {
     }
 
     /// Whether non-zero padding is a sign of damage in this archive. Some old programs fill the padding with stale
-    /// buffer contents, so it means nothing if most members have it.
+    /// buffer contents. If most members have such padding, it comes from the writer and not from damage.
     fn is_padding_reliable(&self) -> bool {
         let has_leftovers =
             |member: &&MemberFacts| member.has_data_in_padding && member.follower != Follower::OtherBytes;
@@ -83,7 +83,8 @@ impl ArchiveEvidence<'_> {
             Condition::Proved => Condition::Proved,
             // A member without content consists only of its header, so the header checksum proves it.
             Condition::Unproved => Condition::proved_if(has_own_checksum && member.content.is_empty()),
-            // The layers report damage in the headers. That is tolerable if the name is covered by the header checksum.
+            // The layers report damage somewhere in the headers. If the main header holds the entire name, its own
+            // checksum has confirmed that name, and the member is merely unproved.
             _ if has_own_checksum || (self.is_tar && !has_long_name) => Condition::Unproved,
             _ => Condition::Suspect,
         };
@@ -123,7 +124,8 @@ impl ArchiveEvidence<'_> {
         let ends_where_expected = has_padding && !ends_with_zero;
         match member.follower {
             Follower::Nothing | Follower::Header => Condition::Proved,
-            // Nothing suggests that the zeros have replaced the end of the content.
+            // Zeros follow the member. They have not overwritten its end if its last byte is not zero. In a cpio
+            // archive, this case means that a valid trailer follows.
             Follower::Zeros if !self.is_tar || !ends_with_zero => Condition::Proved,
             // The member ends with a zero, so the zeros after it must look like a regular end of an archive.
             Follower::Zeros if next.is_none() && self.has_regular_end && is_aligned => Condition::Proved,
@@ -198,7 +200,8 @@ fn with_comparison(condition: Condition, member: &MemberFacts) -> Condition {
         ListComparison::Match if member.is_complete => Condition::Proved,
         ListComparison::Match | ListComparison::Unlisted => condition,
         ListComparison::OtherVersion => condition.max(Condition::Unproved),
-        // If the list is in a worse condition than the member, the list may be the one that is wrong.
+        // The member differs from the list. If the list is in a worse condition than the member, the list may be wrong
+        // instead of the member.
         ListComparison::Mismatch(list) if list > condition => condition.max(Condition::Unproved),
         ListComparison::Mismatch(_) => Condition::Damaged,
     }

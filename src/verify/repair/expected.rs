@@ -1,7 +1,8 @@
 //! Collects the digests that the members of a damaged archive should have.
 //!
 //! There are three sources: a listing that the user provides, checksum lists that are themselves members of the
-//! archive, and the paths of container blobs, which contain the digest of their content.
+//! archive, and the paths of blobs. A *blob* is a part of a container image, and is named after the digest of its
+//! content.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

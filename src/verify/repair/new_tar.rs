@@ -96,7 +96,8 @@ pub fn write_salvaged_tar(
     };
     let is_unproved = assessment.is_damaged && assessment.certainty != Certainty::Proved;
     if assessment.was_salvaged || is_unproved {
-        // The new tar will look intact. This mark, a global header, tells later verifications that it is not proved.
+        // The new tar will look intact. A global header therefore warns later verifications that its members may be
+        // wrong or missing.
         let mut mark = Vec::new();
         write_salvage_mark("members may be wrong or missing", &mut mark);
         tar.write(&mark);
@@ -250,7 +251,8 @@ impl Sink for NewTar<'_> {
 
     fn segment(&mut self, segment: &Segment) {
         let range = segment.offset..segment.offset + segment.bytes;
-        // Another segment has begun without an error being reported, so the global header is valid.
+        // The parser reports an error in a global header before the next segment begins. A global header that is still
+        // pending now is therefore valid, and is copied.
         if let Some(pending_global_header) = self.pending_global_header.take() {
             self.write(self.input_bytes(&pending_global_header));
         }

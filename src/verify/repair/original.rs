@@ -23,9 +23,9 @@ use crate::archive::Archive;
 use crate::records;
 use crate::salvaging::salvage_context;
 
-/// Bytes that are lost from the start of an encrypted archive are replaced with zeros, fewer than this many. For a
-/// larger loss, the remainder modulo this size is used. That keeps the later cipher blocks aligned, because this size
-/// is a multiple of theirs.
+/// Bytes that are lost from the start of an encrypted archive are replaced with zeros, so that the remaining cipher
+/// blocks stay aligned. To bound the size of the file, the number of zeros is taken modulo this value. The alignment is
+/// preserved, because this value is a multiple of the size of a cipher block.
 const MAX_LOST_START: u64 = 1 << 30;
 
 /// A file that lost its first bytes may begin with the end of the copy in its receipt. Such an overlap is only trusted
@@ -69,7 +69,8 @@ impl<F: NewFile> RepairJob<'_, F> {
             return self.write(start.chain(&*rest), RepairChange::Start(start.len()), Certainty::Proved);
         }
 
-        // If text was prepended or the file was converted, the start is not lost. `undo` repairs those cases.
+        // The start may only seem to be lost, because text was prepended or the file was converted. To find out, such
+        // changes are undone here as a trial. The method `undo` makes the real repair later.
         let mut context = salvage_context(&self.file, self.request.options, self.secrets);
         let undone = context.undo(as_salvaged(&self.file, &context.limits), Depth::default(), &mut Vec::new())?;
         // The file still has its own start if it can be decrypted now, or if it now begins with the recorded start.
@@ -130,7 +131,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         let evidence = match (digest, new) {
             (DigestMatch::Same, Some(_)) => UndoEvidence::Digest,
             (DigestMatch::Different, _) => return self.undo_line_feeds_by_digest(file, undone),
-            // If the user gave a listing, this method is skipped, because only salvaging compares the members with it.
+            // Without a digest, the changed file must check as clean. If the user gave a listing of the members, the
+            // file is left to salvaging, which is the only method that uses the listing.
             (DigestMatch::NotRecorded, Some(new)) if is_clean(&new) && self.request.expected.is_empty() => {
                 // A dump has no headers, so only the check of its content shows whether more is wrong.
                 if new.is_single_file() && self.has_content_errors(file.clone())? {
@@ -183,7 +185,8 @@ impl<F: NewFile> RepairJob<'_, F> {
 
         let mut certainty = Certainty::Proved;
         if evidence != BitEvidence::Digest {
-            // Another gzip member of the file may also be damaged.
+            // The search has repaired only one gzip member, and a later one may be damaged as well. The entire file is
+            // therefore checked with the bit flipped back.
             let flipped = Archive::from_reader("", with_flipped_bit(&self.file, bit));
             let new = ArchiveCheck::of(flipped, self.request.options, self.secrets)?;
             let gzip = new.outcome.layers.first();

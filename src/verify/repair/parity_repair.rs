@@ -61,7 +61,8 @@ impl ParityRepair<'_> {
             options: self.options,
         };
         // The digest either matches or was not recorded. A match improves the result by one step: `Stale` becomes
-        // `Doubtful`, and `Doubtful` becomes `Original`. It is no proof, because it may be as old as the PAR2 files.
+        // `Doubtful`, and `Doubtful` becomes `Original`. A match is no proof, because the recorded digest may come from
+        // the same earlier backup as the PAR2 files.
         Ok(match (check.compare(secrets), digest) {
             (Version::Same, _) | (Version::Unknown(_), DigestMatch::Same) => ParityResult::Original(assessment),
             (Version::Unknown(reason), _) | (Version::Other(reason), DigestMatch::Same) => {
@@ -86,8 +87,8 @@ impl<F: NewFile> RepairJob<'_, F> {
             Ok(repaired) => Ok(repaired),
             Err(ParityError::Write(error)) => Err(error.into()),
             Err(error) => {
-                // If the PAR2 files match some blocks, they belong to this archive, and show that the others have
-                // changed. If they match none, they may belong to another file.
+                // If at least one block is intact, the PAR2 files belong to this archive, so the damaged blocks prove
+                // that it has changed. If no block is intact, the PAR2 files may belong to another file.
                 if let ParityError::NotEnough(assessment) = &error {
                     self.has_changed |= assessment.damaged_blocks < assessment.blocks;
                 }

@@ -31,7 +31,8 @@ impl<F: NewFile> RepairJob<'_, F> {
     pub(super) fn salvage(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
         let is_every_byte_valid = check.is_readable() && check.unexplained_bytes().next().is_none();
         let seems_intact = check.is_verified() && is_every_byte_valid;
-        // If the user gave a listing, the members must still be compared with it, which only salvaging does.
+        // An archive that seems intact usually needs no salvaging. The exception is a listing from the user, because
+        // only salvaging compares the members with that listing.
         if seems_intact && self.request.expected.is_empty() {
             // The line endings of a dump may have been converted before it was compressed, which no layer can detect.
             let has_content_errors = self.add_content_errors()?;
@@ -75,7 +76,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         }
 
         if self.has_changed {
-            // The new archive differs from the file that was recorded, so it cannot be proved.
+            // A recorded digest or the PAR2 files show that the old file has changed. The new archive is built from
+            // that file, so it is at best probably complete.
             assessment.certainty = assessment.certainty.max(Certainty::Probable);
         }
         if self.damage.is_empty() {
@@ -117,7 +119,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         archive.content = restored;
         archive.undone.push(conversion);
         assessment.is_damaged = true;
-        // A converter may have left some line ends as they were, and the checks of a dump need not notice that.
+        // The result is never proved. The dump may have had both kinds of line ends before the conversion. They cannot
+        // be told apart now, and the checks of the dump may not notice a wrong one.
         assessment.certainty = if assessment.has_gap_at_end { Certainty::Partial } else { Certainty::Probable };
         for file in &mut assessment.members {
             file.condition = file.condition.max(Condition::Unproved);

@@ -5,7 +5,7 @@
 //! Damage destroys members, but does not create valid ones. So if the damaged archive has something valid that the
 //! restored file lacks, the archive is newer than the PAR2 files.
 //!
-//! The messages in this file complete a sentence about the PAR2 files, so "they" in a message means those files.
+//! The reasons in `Version` are appended to a sentence about the PAR2 files, so "they" in a reason means those files.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -31,11 +31,11 @@ const TRAILER_BYTES: usize = 256;
 /// Every encrypted message has random data within this many bytes of its start, even in ASCII armor.
 const MESSAGE_START_BYTES: usize = 128;
 
-/// A header of the damaged archive that matches no member of the restored file is searched for in all restored bytes.
-/// That is slow, so it is only done for this many of the first such headers, and this many of the last.
+/// The damaged archive can have headers that no member of the restored file has. Searching all restored bytes for such
+/// a header is slow. The search is therefore limited to this many headers from each end of the archive.
 const MAX_SEARCHED_HEADERS: usize = 8;
 
-/// The number of messages in a file that are compared.
+/// A file can consist of several OpenPGP messages. At most this many are compared.
 const MAX_MESSAGES: usize = 1000;
 
 /// The coarsest resolution of modification times in common file systems.
@@ -48,7 +48,7 @@ const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Up to this many different bytes in a trailer are treated as damage. A different checksum changes more bytes.
 const MAX_DAMAGED_TRAILER_BYTES: usize = 2;
 
-/// Says whether the restored file and the damaged archive are the same backup. The messages give the reason.
+/// Says whether the restored file and the damaged archive are the same backup. The strings give the reason.
 pub(super) enum Version {
     Same,
     Unknown(String),
@@ -150,7 +150,8 @@ impl VersionCheck<'_> {
             !known.iter().any(|known| is_mostly_same(message, &self.restored[*known..], MESSAGE_START_BYTES))
         };
         let mut new_starts = message_starts(self.damaged).take(MAX_MESSAGES).filter(is_new);
-        // If the files share a PAR2 block, a different start of the first message is just damage, and is ignored.
+        // Two encryptions never have a PAR2 block in common. If both files do share a block, they have the same
+        // message, and a difference at the very start is just damage.
         let first_message_bytes = if self.has_intact_block { MESSAGE_START_BYTES } else { 0 };
         match new_starts.find(|start| *start >= first_message_bytes) {
             Some(start) => Version::Other(format!("the archive has another encrypted message at byte {start}")),
@@ -191,7 +192,8 @@ impl VersionCheck<'_> {
         };
         let Some(member) = first_unknown.chain(last_unknown).find(is_new) else { return self.by_shared_bytes() };
 
-        // The header of a cpio archive has no checksum, so it may just be damaged.
+        // A cpio header has no checksum, so a header that looks new may just be a damaged old one. It only proves
+        // another version if it lies beyond the end of the restored file.
         let is_appended = member.facts.start >= to_u64(restored.archive.content.bytes.len());
         match new_member(member, "a member that they lack,") {
             Version::Other(reason) if damaged.assessment.format == Some(Format::Cpio) && !is_appended => {

@@ -107,8 +107,9 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
     let role = role(kind, name);
 
     // Two kinds of backups can be mistaken for `Other`: a damaged one from which nothing can be decoded, and a dump by
-    // an unknown program, which looks like a script. Such a file is therefore only skipped if its layers are intact.
-    // Only `WRAPPED_HEAD_BYTES` were read, so a larger file looks truncated here, and is not skipped either.
+    // an unknown program, which looks like a script. Such a file is therefore only skipped if its layers are intact. A
+    // file that is larger than `WRAPPED_HEAD_BYTES` was read only in part. Its layers look truncated, so it is treated
+    // like a damaged file.
     let needs_intact_layers = kind == ContentKind::Empty || name.promise() == ExpectedContent::WrappedPossibleDump;
     if role == FileKind::Other && needs_intact_layers {
         let reports = stack.layer.close()?;

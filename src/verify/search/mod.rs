@@ -249,8 +249,8 @@ impl FoundArchives {
             Position::Ordinary => {}
             Position::BackupRoot => {
                 self.paths.push(directory.clone());
-                // Any pattern may still match a file when this directory is verified. All are therefore marked as
-                // used, so that `unused_patterns` does not report them.
+                // The search does not see all files of a backup directory, so it cannot tell which `--exclude` patterns
+                // match there. All patterns are marked as used, to avoid a false report that one matches nothing.
                 self.used_patterns.extend(self.exclusions.patterns().map(str::to_owned));
             }
             Position::BelowBackupRoot => children.retain(|child| child.is_directory),

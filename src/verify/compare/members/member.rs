@@ -125,7 +125,7 @@ impl ComparedMember<'_> {
         // Many systems have no mode for symbolic links, and tar programs write different ones.
         let has_mode = self.kind != EntryKind::Symlink;
         let (time, other_time) = (self.mtime, other.mtime);
-        // Old formats store only whole seconds.
+        // Old formats store only whole seconds, so a fraction of 0 may just be unknown, and matches any other fraction.
         let is_same_fraction =
             time.nanoseconds == other_time.nanoseconds || time.nanoseconds == 0 || other_time.nanoseconds == 0;
         let checks = [

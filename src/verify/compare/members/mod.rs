@@ -18,11 +18,13 @@ pub use member::{ComparedMember, Owner, Property};
 pub use path_filter::{InvalidPattern, PathFilter};
 pub use printed_name::NamePattern;
 
-/// Compares members as they are added. Add all old members first, and then the new ones.
+/// Compares the members of an *old side* and a *new side*, each of which is an archive or a listing. Pass in all old
+/// members first, and then the new ones.
 #[derive(Debug)]
 pub struct MemberComparison {
     old: MemberTable,
-    /// The new members that were added or changed. Those that equal the old member at their path are not stored.
+    /// The new members that have no equal on the old side, because their path is new or one of their properties
+    /// differs.
     new: MemberTable,
     /// The state of each old member, by its index in `old`. Members beyond the end of this list are `Different`.
     states: Vec<MatchState>,
@@ -52,18 +54,18 @@ impl MemberComparison {
         Self { old: MemberTable::default(), new: MemberTable::default(), states: Vec::new(), ignored, max_bytes }
     }
 
-    /// Adds a member of the old side.
+    /// Takes the next member of the old side.
     ///
     /// # Errors
     /// Fails if the memory limit is exceeded.
     pub fn add_old(&mut self, mut member: ComparedMember<'_>) -> Result<(), TooManyMembers> {
         let target = self.old.find(&normalized(&member.target)).and_then(|index| self.old.get(index));
         resolve_hard_link(&mut member, target);
-        let is_added = self.old.insert(&member);
-        self.check_memory(is_added)
+        let is_stored = self.old.insert(&member);
+        self.check_memory(is_stored)
     }
 
-    /// Adds a member of the new side.
+    /// Takes the next member of the new side, and compares it with the old member at the same path.
     ///
     /// # Errors
     /// Fails if the memory limit is exceeded.
@@ -76,16 +78,17 @@ impl MemberComparison {
             Some(old) => self.compare(&old, &member),
             None => MatchState::Different,
         };
-        let is_added = match old {
+        let is_stored = match old {
             Some(index) if state != MatchState::Different => {
-                // This member replaces any earlier one at the same path, which may have differed.
+                // An archive can have the same path twice, and then the last member counts. If an earlier member at
+                // this path was stored as a difference, that difference no longer exists.
                 self.new.remove(&member.path);
                 self.set_state(index, state);
                 true
             }
             _ => self.new.insert(&member),
         };
-        self.check_memory(is_added)
+        self.check_memory(is_stored)
     }
 
     fn set_state(&mut self, index: u32, state: MatchState) {
@@ -126,11 +129,12 @@ impl MemberComparison {
         self.states.get(index as usize).copied().unwrap_or_default()
     }
 
-    /// Fails if the last member could not be added, or if the tables now exceed the memory limit.
-    fn check_memory(&self, is_added: bool) -> Result<(), TooManyMembers> {
+    /// Fails if the tables exceed the memory limit, or if a full table has refused the last member (`is_stored` is
+    /// false).
+    fn check_memory(&self, is_stored: bool) -> Result<(), TooManyMembers> {
         let bytes = self.old.held_bytes().saturating_add(self.new.held_bytes()).saturating_add(self.states.len());
         let fits = u64::try_from(bytes).is_ok_and(|bytes| bytes <= self.max_bytes);
-        if is_added && fits { Ok(()) } else { Err(TooManyMembers) }
+        if is_stored && fits { Ok(()) } else { Err(TooManyMembers) }
     }
 
     /// Returns the differences between the members whose paths match `filter`.
@@ -156,8 +160,9 @@ impl MemberComparison {
         differences
     }
 
-    /// Adds the `removed` and `added` members to `pairs`. A removed and an added file with the same content form one
-    /// pair, which is a move. Both lists are sorted by content and then merged.
+    /// Appends to `pairs` the members that only the old side has (`removed`), and those that only the new side has
+    /// (`added`). A removed and an added file with the same content form one pair, which is a move. Both lists are
+    /// sorted by content and then merged.
     fn pair_moved_files(&self, mut removed: Vec<u32>, mut added: Vec<u32>, pairs: &mut Vec<Pair>) {
         sort_by_content(&self.old, &mut removed);
         sort_by_content(&self.new, &mut added);

@@ -8,8 +8,8 @@ use super::path_filter::{InvalidPattern, PathFilter};
 /// `BYTE_CHARACTERS + byte`, which is in a private use area of Unicode.
 const BYTE_CHARACTERS: u32 = 0x10_FF00;
 
-/// A pattern that matches a path if any of its interpretations does. Backslashes and brackets are ambiguous, so there
-/// are up to three:
+/// A pattern that the user typed. Backslashes and brackets are ambiguous, so the pattern has up to three
+/// interpretations. A path is selected if it matches any of them:
 ///
 /// - The glob as it was typed.
 /// - The glob with the escape sequences of listings decoded, so that `\x41*` matches `Apple`.

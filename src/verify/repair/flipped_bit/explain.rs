@@ -33,7 +33,8 @@ pub(super) struct BackwardPass<'a> {
     /// The output of the current segment, preceded by its history and followed by one window of the next segment.
     output: Vec<u8>,
     state: Weights,
-    /// The initial weight of the next earlier byte. The weights of its copies are added to it later.
+    /// The weight of the byte just before those that already have one. It counts only the byte itself. The weights of
+    /// its copies are added when the pass reaches their tokens.
     next_weight: u32,
     /// The number of bits that gave the right length. One in 2³² of them gives the right CRC by chance.
     pub(super) tested: u64,
@@ -43,8 +44,9 @@ pub(super) struct BackwardPass<'a> {
 struct Weights {
     /// The number of bytes by which the correct output is longer than the decoded one.
     shift: isize,
-    /// The change of the CRC that a bit at this position must cause to be the flipped one. It is the XOR of two CRCs:
-    /// the one in the trailer, and that of the output after everything before the position has moved by `shift`.
+    /// A bit at this position explains the damage if flipping it changes the CRC by this value. The value is the XOR of
+    /// two CRCs. The first is in the trailer. The second is that of the output, with everything before this position
+    /// moved by `shift`.
     difference: u32,
     /// The weights of the output bytes, beginning with the byte at offset `start`.
     weights: Vec<u32>,

@@ -27,7 +27,7 @@ use stream::{Stream, Trailer};
 /// The number of pieces that are searched first because they show the most signs of damage.
 const SUSPECT_PIECES: usize = 12;
 
-/// The maximum number of compressed bits that are searched. This is 1 GB, which takes minutes.
+/// The maximum number of compressed bits that are searched. They amount to 1 GiB, and searching them takes minutes.
 const MAX_SEARCHED_BITS: usize = 8 << 30;
 
 /// The maximum number of candidates that are tried after decoding has failed. Each trial reads the entire stream.
@@ -182,7 +182,8 @@ impl BitTester<'_> {
         let has_too_many_candidates = shift == 0 && bits as u64 > 2 * MAX_TESTS_BY_CRC_ALONE;
         let needs_oddities = has_too_many_candidates && self.has_digest.is_none();
 
-        // A bit that removes oddities is confirmed. A bit that leaves their number unchanged remains possible.
+        // Damage creates oddities. A candidate is therefore confirmed if flipping it back lowers their number. If the
+        // number stays the same, the candidate is kept in `possible`.
         let mut possible = Vec::new();
         let mut confirm_by_oddities = |bit| {
             self.confirm(bit, || {
@@ -241,7 +242,7 @@ fn passes(stream: &Stream<'_>, shift: isize, needs_oddities: bool) -> Vec<(Vec<b
 fn pieces_by_suspicion(stream: &Stream<'_>, needs_oddities: bool) -> Vec<usize> {
     /// The number of earlier pieces that show how many oddities are normal.
     const BASELINE_PIECES: usize = 8;
-    /// Keeps the precision of a ratio in integer division.
+    /// The ratio of oddities is multiplied by this factor, so that integer division does not round it to zero.
     const SCALE: u64 = 1024;
 
     let pieces = &stream.pieces;

@@ -194,7 +194,8 @@ enum PieceEnd {
 
 /// Decodes the next piece of `block`, appends its bytes to `output`, and replaces `tokens` with its tokens.
 ///
-/// The last token only marks where the others end. A stored block has no tokens.
+/// The last element of `tokens` is always an `End` token, which gives the position after the real tokens. A *stored*
+/// block holds uncompressed bytes, and has no tokens.
 fn read_piece(
     block: &DeflateBlock,
     bits: &mut DeflateBits<'_>,

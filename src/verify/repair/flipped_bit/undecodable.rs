@@ -1,7 +1,10 @@
 //! Finds the bits that make an undecodable deflate stream decodable again.
 //!
-//! Decoding fails because a block header is invalid or because a block ended too early. The flipped bit is therefore
-//! in the header, or near the end, of one of the last blocks that were read.
+//! Decoding fails because a block header is invalid or because a block ended too early. The flipped bit is therefore in
+//! the header, or near the end, of one of the last blocks that were read.
+//!
+//! A block consists of a header and *tokens*. A token is a literal byte, a copy of earlier output, or the end of the
+//! block. The gzip *trailer* follows the last block, and states the length of the output.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -16,16 +19,23 @@ const SUSPECT_BLOCKS: usize = 4;
 /// The maximum length of a block header.
 const HEADER_BITS: usize = 2400;
 
-/// The number of bits that are searched before the end of a block. After a flipped bit, a decoder reads wrong tokens
-/// for at most about this long, so a false end-of-block token is never further from that bit.
+/// The number of bits that are searched before the end of a block.
+///
+/// A flipped bit makes the decoder read wrong tokens, until it happens to reach the start of a real token again. That
+/// takes at most about this many bits. If one of the wrong tokens has ended the block, the flipped bit is therefore
+/// within this distance of the end.
 const WRONG_BITS: usize = 600;
 
 /// The maximum length of a Huffman code.
 const CODE_BITS: usize = 15;
 
-/// The output size of the blocks from some header to the end of the stream, and the trailer after them. It is `None`
-/// if those blocks cannot be decoded.
-type Rest = Option<(u64, Trailer)>;
+/// The result of decoding from the start of some block to the end of the stream.
+#[derive(Clone, Copy)]
+struct Rest {
+    /// The size of the output of that block and all later ones.
+    bytes: u64,
+    trailer: Trailer,
+}
 
 /// The position at which a block begins, in the input and in the output.
 #[derive(Clone, Copy)]
@@ -52,7 +62,7 @@ pub(super) fn candidates<'a>(stream: &'a Stream<'_>, failed: usize) -> impl Iter
     let mut known = HashMap::new();
     bits.filter_map(move |(block, flipped)| {
         let from_block = DeflateBits { input: stream.input, position: block.header, flipped };
-        let (bytes, trailer) = measure_rest(from_block, &mut known)?;
+        let Rest { bytes, trailer } = measure_rest(from_block, &mut known)?;
         (trailer.length == (block.offset + bytes) as u32).then_some(flipped)
     })
 }
@@ -60,6 +70,7 @@ pub(super) fn candidates<'a>(stream: &'a Stream<'_>, failed: usize) -> impl Iter
 /// Lists the ranges to search, beginning with those closest to the failure.
 fn suspect_ranges(stream: &Stream<'_>, failed: usize) -> Vec<SuspectRange> {
     let mut ranges = Vec::new();
+    // The stream records each block as one or more *pieces*. If the failed block has none, its header was unreadable.
     let is_header_invalid = stream.pieces.last().is_none_or(|last| last.header != failed);
     if is_header_invalid {
         let block = BlockStart { header: failed, offset: stream.bytes };
@@ -80,29 +91,29 @@ fn suspect_ranges(stream: &Stream<'_>, failed: usize) -> Vec<SuspectRange> {
     ranges
 }
 
-/// Counts the output bytes from `bits` up to the trailer.
+/// Counts the output bytes from `bits` up to the trailer. Returns `None` if decoding fails on the way.
 ///
 /// Blocks after the flipped bit decode the same way for every candidate. `known` caches their results by the position
 /// of their header, so that each is read only once.
-fn measure_rest(mut bits: DeflateBits<'_>, known: &mut HashMap<usize, Rest>) -> Rest {
+fn measure_rest(mut bits: DeflateBits<'_>, known: &mut HashMap<usize, Option<Rest>>) -> Option<Rest> {
     let mut bytes = 0;
     let mut passed_headers = Vec::new();
     let end = loop {
         if bits.position > bits.flipped {
             if let Some(rest) = known.get(&bits.position) {
-                break rest.map(|(more, trailer)| (bytes + more, trailer));
+                break rest.map(|rest| Rest { bytes: bytes + rest.bytes, ..rest });
             }
             passed_headers.push((bits.position, bytes));
         }
         let Some((more, is_last)) = skip_block(&mut bits) else { break None };
         bytes += more;
         if is_last {
-            break Trailer::at(bits).map(|trailer| (bytes, trailer));
+            break Trailer::at(bits).map(|trailer| Rest { bytes, trailer });
         }
     };
 
     for (header, bytes_before) in passed_headers {
-        known.insert(header, end.map(|(total, trailer)| (total - bytes_before, trailer)));
+        known.insert(header, end.map(|rest| Rest { bytes: rest.bytes - bytes_before, ..rest }));
     }
     end
 }
