@@ -57,7 +57,7 @@ use hard_links::UnresolvedLink;
 use members::MemberChecks;
 use names::unsafe_reason;
 use path_index::{Collision, PathIndex, PathKind, Previous};
-use symlinks::{ExtractedPath, FinalLink, SymlinkTable};
+use symlinks::{ExtractedPath, FinalLink, Resolution, SymlinkTable};
 
 /// Checks the members of an archive, which must be passed in archive order. [`Self::finish`] returns the findings.
 #[derive(Debug)]
@@ -325,7 +325,7 @@ impl ExtractionCheck {
             self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
         } else if destination.is_endless {
             self.report_endless(entry, "written through");
-        } else if follows_links && entry.kind.is_file() && !self.link_target_exists(path, &destination.inside) {
+        } else if follows_links && entry.kind.is_file() && !self.has_linked_directory(path, destination) {
             let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
             self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
         } else if follows_links {
@@ -353,18 +353,21 @@ impl ExtractionCheck {
         follows_links
     }
 
-    /// Returns whether the symbolic link that `path` goes through points to something that exists. For `link/a` with
-    /// `link -> data`, `data` must be in the path index. The extraction directory itself always exists.
+    /// Returns whether the directory exists into which a link leads the file at `path`. Extractors create missing
+    /// parents of a member, but not the missing target of a link. For `link/a` with `link -> data`, an earlier member
+    /// must therefore have created `data`.
     ///
-    /// `places` are the places that `path` may resolve to, and one with an existing target is enough. If the path index
-    /// is incomplete, the target is assumed to exist.
-    fn link_target_exists(&self, path: &[u8], places: &[ExtractedPath]) -> bool {
+    /// If `destination` has several places, it is enough that the directory exists for one of them.
+    fn has_linked_directory(&self, path: &[u8], destination: &Resolution) -> bool {
         if self.paths.untracked > 0 {
+            // The path index is incomplete, and the directory may be among the paths that it lacks.
             return true;
         }
-        places.iter().any(|place| {
-            let target = link_target_prefix(path, place.path());
-            target.is_empty() || self.paths.kind(self.paths.hash(target)).is_some()
+        let after_link = path.get(path.len().saturating_sub(destination.bytes_after_link)..).unwrap_or_default();
+        destination.inside.iter().any(|place| {
+            let directory = linked_directory(place.path(), after_link);
+            let is_extraction_directory = directory.is_empty();
+            is_extraction_directory || self.paths.kind(self.paths.hash(directory)).is_some()
         })
     }
 
@@ -450,7 +453,7 @@ impl ExtractionCheck {
     }
 
     /// Resolves the target of a symbolic link at `place`.
-    fn resolve_link(&mut self, place: &ExtractedPath, target: &[u8]) -> symlinks::Resolution {
+    fn resolve_link(&mut self, place: &ExtractedPath, target: &[u8]) -> Resolution {
         let mut directory = place.clone();
         directory.pop();
         self.symlinks.resolve(&directory, target, FinalLink::Follow)
@@ -487,19 +490,76 @@ impl ExtractionCheck {
     }
 }
 
-/// Returns the prefix of `resolved_path` that stands for the target of a link in `member_path`.
+/// Returns the directory into which a link leads a file. `place` is where the file is written, and `after_link` is the
+/// part of the member's path that comes after the link.
 ///
-/// The components after the link are the same in both paths, so they are stripped. For example, if `link/a/b` resolves
-/// to `data/a/b`, the result is `data`.
-fn link_target_prefix<'p>(mut member_path: &[u8], mut resolved_path: &'p [u8]) -> &'p [u8] {
-    while member_path.contains(&b'/') && base_name(member_path) == base_name(resolved_path) {
-        member_path = parent_path(member_path);
-        resolved_path = parent_path(resolved_path);
+/// For example, `link/a/b` with `link -> data` has the place `data/a/b`. Removing `a/b` leaves `data`.
+fn linked_directory<'p>(mut place: &'p [u8], mut after_link: &[u8]) -> &'p [u8] {
+    if after_link.is_empty() {
+        // The file has the path of the link itself. Writing it creates the link's target, so only the parent of that
+        // target has to exist.
+        return parent_path(place);
     }
-    resolved_path
+    while !after_link.is_empty() && base_name(after_link) == base_name(place) {
+        after_link = parent_path(after_link);
+        place = parent_path(place);
+    }
+    place
 }
 
 /// Whether `path` is `directory` or below it.
 fn contains(directory: &[u8], path: &[u8]) -> bool {
     path.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with(b"/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the highest severity of `entry/through-link`. The members are written as `directory/`, `link -> target`
+    /// or `file`.
+    fn through_link_severity(members: &[&str]) -> Option<Severity> {
+        let mut check = ExtractionCheck::new(&Limits::default(), None);
+        for member in members {
+            let (path, kind, link) = match member.split_once(" -> ") {
+                Some((path, target)) => (path, EntryKind::Symlink, target),
+                None if member.ends_with('/') => (*member, EntryKind::Directory, ""),
+                None => (*member, EntryKind::File, ""),
+            };
+            check.entry(&Entry { link: link.as_bytes(), ..Entry::new(path.as_bytes(), kind) });
+        }
+        let findings = check.finish(Depth::default()).into_iter().flat_map(FindingGroup::into_findings);
+        findings.filter(|finding| finding.code == &code::ENTRY_THROUGH_LINK).map(|finding| finding.severity).max()
+    }
+
+    /// In each case, `open` with `O_CREAT` fails for the last member, even after `mkdir -p` on its parent.
+    #[test]
+    fn a_file_behind_a_link_to_a_missing_directory_is_an_error() {
+        let cases: [&[&str]; 6] = [
+            &["usr/", "a/other -> ../usr/lib", "a/other/x"],
+            &["usr/", "a/lib -> ../usr/lib", "a/lib/x"],
+            &["usr/", "a/lib -> ../usr/lib", "a/lib/sub/x"],
+            &["d/", "first -> d", "second -> first/missing", "second/x"],
+            &["d/", "e/", "first -> d", "d/second -> ../e/second", "first/second/x"],
+            &["link -> missing/x", "link"],
+        ];
+        for members in cases {
+            assert_eq!(through_link_severity(members), Some(Severity::Error), "{members:?}");
+        }
+    }
+
+    #[test]
+    fn a_file_behind_a_link_to_an_existing_directory_is_a_warning() {
+        let cases: [&[&str]; 6] = [
+            &["usr/lib/", "a/lib -> ../usr/lib", "a/lib/x"],
+            &["usr/lib/", "a/lib -> ../usr/lib", "a/lib/sub/x"],
+            &["d/sub/", "first -> d", "second -> first/sub", "second/x"],
+            &["link -> .", "link/sub/x"],
+            &["b/", "a/x -> ../b/x", "a/x"],
+            &["link -> x", "link"],
+        ];
+        for members in cases {
+            assert_eq!(through_link_severity(members), Some(Severity::Warning), "{members:?}");
+        }
+    }
 }

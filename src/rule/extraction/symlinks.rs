@@ -98,6 +98,9 @@ pub(super) struct Resolution {
     pub(super) is_endless: bool,
     /// Whether the path goes through any link.
     pub(super) follows_links: bool,
+    /// The length of the part of the path that comes after its last link. If `b` is a link, that part of `a/b/c/d` is
+    /// `c/d`. If the places differ in this, the greatest length is stored.
+    pub(super) bytes_after_link: usize,
 }
 
 impl Resolution {
@@ -132,32 +135,71 @@ pub(super) struct SymlinkTable {
 /// One possible resolution of a path that is still in progress.
 struct Branch<'a> {
     place: ExtractedPath,
-    /// A stack of the path fragments that remain to be followed.
-    rest: Vec<&'a [u8]>,
+    /// A stack with the unread parts of the link targets that are being followed. They are read before `unread_path`.
+    unread_targets: Vec<&'a [u8]>,
+    /// The unread part of the path that is being resolved.
+    unread_path: &'a [u8],
+    /// The length that `unread_path` had when the most recent link was followed.
+    bytes_after_link: usize,
     links_followed: u64,
 }
 
 impl<'a> Branch<'a> {
+    fn new(base: &ExtractedPath, path: &'a [u8]) -> Self {
+        let place = base.clone();
+        Self { place, unread_targets: Vec::new(), unread_path: path, bytes_after_link: path.len(), links_followed: 0 }
+    }
+
+    /// Returns a new branch that continues with `target`, which is a target of the link at `self.place`.
+    fn continue_at(&self, target: &'a [u8]) -> Self {
+        // A relative target starts from the directory that contains the link.
+        let mut place = self.place.clone();
+        place.pop();
+        let mut unread_targets = self.unread_targets.clone();
+        unread_targets.push(target);
+        Self {
+            place,
+            unread_targets,
+            unread_path: self.unread_path,
+            bytes_after_link: self.unread_path.len(),
+            links_followed: self.links_followed.saturating_add(1),
+        }
+    }
+
     /// Takes the next component, skipping empty ones and `.`.
     fn next_component(&mut self) -> Option<&'a [u8]> {
-        while let Some(path) = self.rest.pop() {
-            let end = path.iter().position(|byte| *byte == b'/').unwrap_or(path.len());
-            let (component, after) = path.split_at_checked(end).unwrap_or((path, &[]));
-            if let Some(after) = after.get(1..).filter(|after| !after.is_empty()) {
-                self.rest.push(after);
-            }
+        loop {
+            let component = if let Some(target) = self.unread_targets.pop() {
+                let (component, rest) = split_first_component(target);
+                if !rest.is_empty() {
+                    self.unread_targets.push(rest);
+                }
+                component
+            } else if self.unread_path.is_empty() {
+                return None;
+            } else {
+                let (component, rest) = split_first_component(self.unread_path);
+                self.unread_path = rest;
+                component
+            };
             if !component.is_empty() && component != b"." {
                 return Some(component);
             }
         }
-        None
     }
 
-    /// Returns whether no component is left. Stored targets and member paths are normalised, so `.` can only occur as a
-    /// whole fragment.
+    /// Returns whether all components have been read.
     fn is_at_end(&self) -> bool {
-        self.rest.iter().all(|path| matches!(path, [] | [b'.']))
+        // Targets and member paths are normalised, so there is no need to look for longer forms such as `./.`.
+        let is_finished = |unread: &[u8]| unread.is_empty() || unread == b".";
+        is_finished(self.unread_path) && self.unread_targets.iter().all(|target| is_finished(target))
     }
+}
+
+/// Splits `a/b/c` into `a` and `b/c`.
+fn split_first_component(path: &[u8]) -> (&[u8], &[u8]) {
+    let mut parts = path.splitn(2, |byte| *byte == b'/');
+    (parts.next().unwrap_or_default(), parts.next().unwrap_or_default())
 }
 
 impl SymlinkTable {
@@ -317,10 +359,11 @@ impl SymlinkTable {
         }
 
         let mut branches_left = self.max_steps.saturating_mul(BRANCHES_PER_LINK);
-        let mut branches = vec![Branch { place: base.clone(), rest: vec![path], links_followed: 0 }];
+        let mut branches = vec![Branch::new(base, path)];
         while let Some(mut branch) = branches.pop() {
             loop {
                 let Some(component) = branch.next_component() else {
+                    resolution.bytes_after_link = resolution.bytes_after_link.max(branch.bytes_after_link);
                     resolution.add(branch.place);
                     break;
                 };
@@ -378,10 +421,7 @@ fn follow<'a>(
             resolution.is_endless = true;
         } else {
             *branches_left = branches_left.saturating_sub(1);
-            let (mut place, mut rest) = (branch.place.clone(), branch.rest.clone());
-            place.pop();
-            rest.push(target);
-            branches.push(Branch { place, rest, links_followed: branch.links_followed.saturating_add(1) });
+            branches.push(branch.continue_at(target));
         }
     }
 }
