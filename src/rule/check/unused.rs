@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use crate::evaluation::abbreviated_list;
-use crate::kind::{CaptureSource, Rule, RuleKind};
+use crate::kind::{CaptureSource, Relation, Rule, RuleKind};
 use crate::problem::Problems;
 use crate::set::RuleSetContent;
 
@@ -16,6 +16,7 @@ use crate::set::RuleSetContent;
 struct Consumer {
     /// The keys of the tables that consume the result.
     tables: &'static [&'static str],
+    named_in: ConsumingKey,
     /// A rule produces the result if it has one of these probes.
     probes: &'static [&'static str],
     /// A rule also produces the result if any of its probes has one of these settings.
@@ -23,6 +24,28 @@ struct Consumer {
     /// The start of the warning. The identifiers of the rules follow.
     message: &'static str,
     help: &'static str,
+}
+
+/// The key in which a consuming table must name a rule in order to use its result.
+#[derive(Clone, Copy)]
+enum ConsumingKey {
+    /// A `[[reference]]` takes references only from the rules in `from`.
+    From,
+    /// A `[[reference]]` takes definitions only from the rules in `to`.
+    To,
+    Any,
+}
+
+impl ConsumingKey {
+    /// Returns whether `table` lists the identifier `id` in this key.
+    fn lists(self, table: &Rule, id: &String) -> bool {
+        match (self, table.kind.relation()) {
+            (Self::From, Some(Relation::Reference { from, .. })) => from.contains(id),
+            (Self::To, Some(Relation::Reference { to, .. })) => to.contains(id),
+            (Self::From | Self::To, _) => false,
+            (Self::Any, _) => table.kind.named_entries().any(|name| name == id),
+        }
+    }
 }
 
 /// Adds warnings about unused probe results. Inherited rules get no warning: `probe_spans` holds only the file's own
@@ -72,6 +95,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
     [
         Consumer {
             tables: &["reference"],
+            named_in: ConsumingKey::From,
             probes: blobs,
             settings: &["refers"],
             message: "no [[reference]] resolves the references of",
@@ -79,6 +103,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
         },
         Consumer {
             tables: &["reference"],
+            named_in: ConsumingKey::To,
             probes: &[],
             settings: &["defines", "unique"],
             message: "no [[reference]] uses the definitions of",
@@ -86,6 +111,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
         },
         Consumer {
             tables: &["pair", "issued"],
+            named_in: ConsumingKey::Any,
             probes: &["private-key", "certificate"],
             settings: &[],
             message: "no [[pair]] compares the keys and certificates of",
@@ -93,6 +119,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
         },
         Consumer {
             tables: &["raft"],
+            named_in: ConsumingKey::Any,
             probes: logs,
             settings: &[],
             message: "no [[raft]] checks the files of the Raft log together:",
@@ -100,6 +127,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
         },
         Consumer {
             tables: &["checksums"],
+            named_in: ConsumingKey::Any,
             probes: &["checksums", "postgres-toc"],
             settings: &["into"],
             message: "no [[checksums]] compares the files of",
@@ -107,6 +135,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
         },
         Consumer {
             tables: &["capture"],
+            named_in: ConsumingKey::Any,
             probes: &[],
             settings: &["facts", "schemes"],
             message: "no [[capture]] uses the `facts` of",
@@ -131,7 +160,7 @@ impl Consumer {
     fn is_applied_to(&self, rule: &Rule, set: &RuleSetContent) -> bool {
         set.rules.iter().any(|other| {
             let is_consumer = self.tables.contains(&other.table) || (self.is_pair() && compares_keys(other));
-            is_consumer && other.kind.named_entries().any(|name| name == rule.id)
+            is_consumer && self.named_in.lists(other, &rule.id)
         })
     }
 }
@@ -156,4 +185,57 @@ fn uses_probe(set: &RuleSetContent, name: &str) -> bool {
 
 fn has_probe(rule: &Rule, names: &[&str]) -> bool {
     rule.kind.probes().iter().any(|spec| names.contains(&spec.kind.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::Limits;
+
+    use crate::catalog::{RULE_TEMPLATE, built_in_rules};
+    use crate::parse::parse_rules;
+
+    const SHOP: &str = r#"
+schema = 1
+id = "shop"
+title = "Shop"
+product = "shop"
+
+[[entry]]
+id = "orders"
+path = "orders/*"
+probe = { kind = "json", refers = ["/customer"] }
+why = "They are needed."
+
+[[entry]]
+id = "customers"
+path = "customers/*"
+probe = { kind = "json", defines = ["/name"] }
+why = "They are needed."
+"#;
+
+    fn warnings(text: &str) -> Vec<String> {
+        let set = parse_rules("test.toml", text, &Limits::default()).unwrap();
+        set.warnings().iter().map(|warning| warning.message.clone()).collect()
+    }
+
+    #[test]
+    fn a_reference_in_the_wrong_direction_uses_neither_result() {
+        let shop = |from: &str, to: &str| format!("{SHOP}[[reference]]\nid = 'r'\nfrom = '{from}'\nto = '{to}'\n");
+        assert!(warnings(&shop("orders", "customers")).is_empty());
+        assert_eq!(
+            warnings(&shop("customers", "orders")),
+            [
+                "no [[reference]] resolves the references of `orders`",
+                "no [[reference]] uses the definitions of `customers`"
+            ]
+        );
+    }
+
+    #[test]
+    fn the_built_in_rule_files_use_all_probe_results() {
+        assert!(warnings(RULE_TEMPLATE).is_empty());
+        for set in built_in_rules() {
+            assert_eq!(set.warnings(), [], "{}", set.id());
+        }
+    }
 }
