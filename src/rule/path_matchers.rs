@@ -11,8 +11,7 @@ use crate::matcher::Matcher;
 use crate::outline::PathRules;
 use crate::set::RuleSet;
 
-/// The pool of matchers that are not in use.
-static SPARE: Mutex<Vec<PathMatchers>> = Mutex::new(Vec::new());
+static POOL: Mutex<Pool> = Mutex::new(Pool(Vec::new()));
 /// The size of the pool. veritar seldom reads more archives than this at the same time.
 const MAX_SPARE: usize = 4;
 
@@ -26,25 +25,64 @@ pub(crate) struct PathMatchers {
 impl PathMatchers {
     /// Takes matchers for exactly these rule sets from the pool, or builds new ones.
     pub(crate) fn new(sets: &[Arc<RuleSet>]) -> Self {
-        let has_same_sets = |known: &Self| {
-            known.sets.len() == sets.len() && known.sets.iter().zip(sets).all(|(one, other)| Arc::ptr_eq(one, other))
-        };
-        let mut spare = SPARE.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = spare.iter().position(has_same_sets).map(|index| spare.swap_remove(index));
-        drop(spare);
-        known.unwrap_or_else(|| {
-            let mut parsed = HashMap::new();
-            let rules: Vec<PathRules> = sets.iter().map(|set| set.path_rules(&mut parsed)).collect();
-            Self { sets: sets.to_vec(), patterns: Matcher::new(&rules), expressions: ExpressionSet::new(&rules) }
-        })
+        let spare = POOL.lock().unwrap_or_else(PoisonError::into_inner).take(sets);
+        spare.unwrap_or_else(|| Self::build(sets))
     }
 
-    /// Returns the matchers to the pool. If the pool is full, its oldest item is dropped.
+    fn build(sets: &[Arc<RuleSet>]) -> Self {
+        let mut parsed = HashMap::new();
+        let rules: Vec<PathRules> = sets.iter().map(|set| set.path_rules(&mut parsed)).collect();
+        Self { sets: sets.to_vec(), patterns: Matcher::new(&rules), expressions: ExpressionSet::new(&rules) }
+    }
+
+    fn is_for(&self, sets: &[Arc<RuleSet>]) -> bool {
+        self.sets.len() == sets.len() && self.sets.iter().zip(sets).all(|(left, right)| Arc::ptr_eq(left, right))
+    }
+
+    /// Returns the matchers to the pool.
     pub(crate) fn keep(self) {
-        let mut spare = SPARE.lock().unwrap_or_else(PoisonError::into_inner);
-        if spare.len() >= MAX_SPARE {
-            spare.remove(0);
+        POOL.lock().unwrap_or_else(PoisonError::into_inner).put(self);
+    }
+}
+
+/// The matchers that are not in use, with the oldest first.
+struct Pool(Vec<PathMatchers>);
+
+impl Pool {
+    fn take(&mut self, sets: &[Arc<RuleSet>]) -> Option<PathMatchers> {
+        let index = self.0.iter().position(|matchers| matchers.is_for(sets))?;
+        Some(self.0.remove(index))
+    }
+
+    /// Adds `matchers`. If the pool is full, its oldest item is dropped.
+    fn put(&mut self, matchers: PathMatchers) {
+        if self.0.len() >= MAX_SPARE {
+            self.0.remove(0);
         }
-        spare.push(self);
+        self.0.push(matchers);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::built_in_rules;
+
+    #[test]
+    fn a_full_pool_drops_its_oldest_item() {
+        let sets = |index: usize| &built_in_rules()[index..=index];
+        let mut pool = Pool(Vec::new());
+        for index in 0..MAX_SPARE {
+            pool.put(PathMatchers::build(sets(index)));
+        }
+
+        // Reusing item 0 makes item 1 the oldest.
+        let reused = pool.take(sets(0)).unwrap();
+        pool.put(reused);
+        pool.put(PathMatchers::build(sets(MAX_SPARE)));
+
+        for index in 0..=MAX_SPARE {
+            assert_eq!(pool.take(sets(index)).is_some(), index != 1, "{index}");
+        }
     }
 }
