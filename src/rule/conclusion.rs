@@ -36,11 +36,13 @@ impl RuleEvaluator {
         let mut findings = CappedFindings::new(self.limits.findings_per_code);
         let Selection { in_use, other_products, other_roots, finding } =
             select(self.selection, &self.sets, &self.roots, &self.overlaps, &self.names, facts, &archive);
-        // The selection only produces a finding if the choice was not clear-cut.
+        // `select` returns a finding if rule sets competed, none matched, or a limit was reached. Each of these rules
+        // out a single clear match.
         let is_only_match = self.selection != RuleSelection::Named && finding.is_none() && other_products.is_empty();
         findings.extend(finding);
 
-        // A rule may have matched an SQLite database whose write-ahead log only the automatic content check has seen.
+        // An SQLite database must be checked together with its write-ahead log. If a rule matches only the database,
+        // the log has gone to the automatic content check (`by_content`), so it is fetched from there.
         for state in self.roots.iter_mut().flatten().flat_map(Roots::states_mut) {
             state.databases.adopt_logs(self.by_content.databases());
         }
@@ -64,7 +66,8 @@ impl RuleEvaluator {
 
         let faulty_members = self.by_content.finish();
         let has_product_rules = in_use.iter().any(|active| active.set.id() != ARCHIVE_ONLY);
-        // Without rules for the product, the report at least names the members that are complete in themselves.
+        // Without rules for the product, veritar cannot tell whether members are missing. Some members, such as an SQL
+        // dump with its final line, show that they are complete themselves, so the report at least says that.
         if let Some(complete) = self.by_content.complete()
             && !has_product_rules
         {
@@ -184,8 +187,8 @@ impl Conclusion<'_> {
     ) {
         let Some(active) = self.activate(applied) else { return };
         let mut errors = self.errors(&active, Scope::ArchiveAndRoot);
-        // The `[severity]` table of the primary set applies to these errors as well, because the primary product may
-        // not need the affected data for a restore.
+        // The `[severity]` table of the primary set also applies to these errors. The primary product may be restorable
+        // without data that the secondary one requires, and its rule file can then lower the error to a warning.
         if let Some(primary) = primary {
             for error in &mut errors {
                 error.severity = primary.set.severity(error.code, Some(error.severity), RuleSeverity::Lowers(None));
@@ -260,8 +263,8 @@ struct Grading {
     rule: Option<String>,
 }
 
-/// Adds findings of the extraction check, with the severity of the strictest rule set. Without a rule set, unusual
-/// paths are warnings.
+/// Adds findings of the extraction check. Each active rule set assigns them a severity, and the highest one applies.
+/// Without a rule set, unsafe, absolute and duplicate paths are warnings.
 fn add_extraction_findings(group: FindingGroup, active: &[ActiveSet], findings: &mut CappedFindings) {
     let Some((code, severity)) = group.code_and_severity() else { return };
     let policy = if active.is_empty() {
@@ -298,7 +301,8 @@ fn apply_policy(
     let allows_duplicates = set.archive.policy("unique").is_none();
     let is_unique_paths_limit = is_limit && topic == FindingTopic::Duplicate;
     if is_unique_paths_limit && allows_duplicates {
-        // Reaching the limit `unique-paths` weakens other checks, so it is reported even if duplicates are allowed.
+        // The checks for collisions and hard links use the same index of paths as the check for duplicates. A full
+        // index therefore matters even if duplicates are allowed.
         return Some(Grading { severity: Severity::Warning, overrides: FindingOverrides::default(), rule: None });
     }
     if topic == FindingTopic::LinkTarget && set.archive.policy("paths").is_none() {
@@ -325,7 +329,7 @@ fn apply_policy(
         _ => set.severity(code, overrides.severity.or(Some(check_severity)), RuleSeverity::Lowers(None)),
     };
     let rule = key.map(|key| format!("{}#archive.{key}", set.id()));
-    // The texts of a policy are about members, not about limits.
+    // The `why` and `fix` of a policy describe offending members, so they do not fit a finding about a reached limit.
     let overrides = if is_limit { FindingOverrides::default() } else { overrides };
     Some(Grading { severity, overrides, rule })
 }

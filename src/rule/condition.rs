@@ -53,7 +53,8 @@ impl Conditions {
             match captures.iter().find(|(group, _)| *group == condition.group) {
                 Some((_, value)) if !condition.holds(value) => return ConditionResult::Fails,
                 Some(_) => {}
-                // Programs omit a list that is empty, so a missing list lacks every word.
+                // The group has no value. For `!~`, that counts as an empty list, because programs usually omit a list
+                // that is empty. An empty list lacks every word, so the condition holds.
                 None if condition.comparisons.iter().all(|(operator, _)| matches!(operator, Operator::Lacks)) => {}
                 None => unknown = unknown.or(Some(condition.group.as_str())),
             }

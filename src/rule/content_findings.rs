@@ -1,7 +1,8 @@
 //! Turns the faults found by the automatic content check into findings.
 //!
-//! Members are checked according to their file type even if no rule mentions them. A rule that matches a member claims
-//! it, and can then suppress some of its faults or lower their severity. Each such match is recorded as a [`Claim`].
+//! The *automatic content check* examines members according to their file type, even if no rule mentions them. A rule
+//! that matches a member *claims* that member (see [`Claim`]). A claim can suppress some faults of the member, and can
+//! cap the severity of the others.
 
 use std::collections::HashSet;
 
@@ -36,8 +37,9 @@ pub(crate) fn content_findings(
         // Claims of rule sets that were not selected have no effect.
         let is_applied = |claim: &Claim| applied.contains(&(claim.set, claim.root));
         let claims: Vec<Claim> = all_claims.into_iter().flatten().filter(is_applied).collect();
-        // If several rules claim the member, the strictest one decides.
-        let max_severity = claims.iter().map(|claim| claim.max_severity).max();
+        // If several rules claim the member, the highest cap applies. An error is thus lowered to a warning only if all
+        // of the rules ask for that.
+        let max_severity = claims.iter().map(|claim| claim.max_severity).max().unwrap_or(Severity::Error);
         if claims.is_empty() {
             faults.extend(incomplete);
         } else {
@@ -53,7 +55,7 @@ pub(crate) fn content_findings(
                 Some(offset) => format!("{message} (byte {offset} of its content)"),
                 None => message,
             };
-            let severity = severity.unwrap_or(code.severity).min(max_severity.unwrap_or(Severity::Error));
+            let severity = severity.unwrap_or(code.severity).min(max_severity);
             findings.push(Finding::new(code, location.clone(), message).with_severity(severity));
         }
     }
@@ -67,14 +69,14 @@ pub(crate) fn content_findings(
 /// Returns whether a fault is reported although rules claim the member.
 fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> bool {
     if fault.code == &code::CONTENT_NO_BACKUP {
-        // This fault is a guess from the file name. If a rule has a probe for the member, that probe decides instead.
-        // For example, the rules for mydumper accept its empty files.
+        // This fault says that a file is named like a backup but holds none, which is only a guess. If a rule has a
+        // probe for the member, that probe decides instead. For example, the rules for mydumper accept its empty files.
         let has_probe = claims.iter().any(|claim| claim.has_probe);
         return fault.severity == Some(Severity::Error) && !has_probe;
     }
     if fault.code == &code::SQL_SYNTAX {
-        // This fault depends on a guess of the SQL dialect. For example, the routine files of mydumper look like a
-        // dump, but their statements do not end with `;`.
+        // The automatic check has to guess the SQL dialect, so this fault can be a false alarm. For example, the
+        // routine files of mydumper look like a dump, but their statements do not end with `;`.
         return false;
     }
     let was_not_checked = [&code::LIMIT_REACHED, &code::CONTENT_NOT_CHECKED].contains(&fault.code);

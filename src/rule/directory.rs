@@ -93,8 +93,8 @@ impl DirectoryRule {
         let in_directory = pattern.alternatives.iter().filter(|alternative| self.is_parent_of(alternative));
         let child_components = in_directory.filter_map(|alternative| alternative.get(depth));
 
-        // `at_top` holds alternatives such as `/token` from `{server,}/token`. They describe the content of the
-        // directory without its path, so their first component is the child.
+        // `at_top` holds alternatives such as `/token` from `{server,}/token`. They are meant for archives that were
+        // packed from inside this directory. They lack the directory's path, so their first component names the child.
         let top_components = pattern.at_top.iter().filter_map(|alternative| alternative.first());
 
         child_components.chain(top_components).any(|component| {

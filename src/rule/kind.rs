@@ -16,7 +16,7 @@ use crate::set::{Bounds, FindingOverrides};
 /// One rule, with the keys that all kinds of rules share.
 #[derive(Debug, Clone)]
 pub(crate) struct Rule {
-    /// The key of the rule's table, such as `entry`.
+    /// The name of the rule's table without brackets, such as `entry`.
     pub(crate) table: &'static str,
     pub(crate) id: String,
     pub(crate) kind: RuleKind,
@@ -77,7 +77,7 @@ impl RuleKind {
     }
 
     /// Returns whether the members that match this rule are foreign to the backup: they are forbidden, or they are
-    /// backups of their own. Such a rule has no say in how their content is checked.
+    /// backups of their own. Such a rule does not suppress or lower the faults that are found in their content.
     pub(crate) fn matches_foreign_members(&self) -> bool {
         matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_separate_backup: true, .. }))
     }
@@ -110,7 +110,7 @@ pub(crate) struct EntryRule {
 
 impl EntryRule {
     /// Returns the number of components that follow the leading `**/` in every pattern: 2 for `**/raft/wal`. Returns
-    /// `None` if the patterns differ in this, or if one has no fixed depth.
+    /// `None` if the patterns have different numbers, or if any pattern lacks the `**/` or can vary in depth.
     pub(crate) fn directory_levels(&self) -> Option<usize> {
         let mut levels = self.paths.iter().map(|path| {
             let rest = path.text.strip_prefix("**/")?;
@@ -185,7 +185,7 @@ pub(crate) enum Relation {
     /// broken, the rule may misunderstand the format. Those references get the severity `unconfirmed`.
     Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity> },
     /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
-    /// `knows_leftovers` says whether the rule also selects leftover log files, with its key `leftover`.
+    /// `knows_leftovers` says whether the table has the key `leftover`, which selects `*.tmp` and `*.broken` logs.
     Raft { files: Vec<String>, knows_leftovers: bool },
     /// If a directory has a member that matches the rule `of`, it must also have a member for each rule in `needs`.
     Together { of: String, needs: Vec<String> },

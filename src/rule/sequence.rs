@@ -73,7 +73,7 @@ impl Sequences {
     }
 
     /// Returns the name of each sequence that has gaps, with a description of the missing numbers. `first` is the
-    /// number that was added as 0.
+    /// first expected number, which the caller of [`Self::add`] subtracted. It is added back for the description.
     pub(crate) fn gaps(&self, first: u64) -> impl Iterator<Item = (&[u8], String)> {
         self.by_name.iter().filter_map(move |(name, sequence)| Some((name.as_slice(), sequence.gaps(first)?)))
     }

@@ -124,7 +124,8 @@ impl Checker<'_> {
                 let policy = severity.map(|severity| FindingOverrides { severity: Some(severity), ..overrides });
                 self.set.archive.policies.insert(key, policy);
             }
-            // The new policy also replaces inherited `[severity]` settings for its codes.
+            // An inherited `[severity]` setting would override the new policy, so it is removed. The file's own
+            // `[severity]` table is read later, and is not affected.
             self.set.severities.retain(|(code, _)| !policy_keys(code).contains(&key));
         }
     }

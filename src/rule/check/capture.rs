@@ -14,10 +14,20 @@ use crate::table::{Spanned, TableReader, values};
 /// The size limit of a compiled regular expression. A tenth of the `regex` default is plenty for one-line expressions.
 const MAX_REGEX_BYTES: usize = 1 << 20;
 
+/// A `[[capture]]` table whose keys `severity`, `why` and `fix` are still unread.
+pub(super) struct PartlyReadCapture<'t> {
+    pub(super) id: String,
+    /// `None` if the capture is invalid.
+    pub(super) kind: Option<RuleKind>,
+    pub(super) table: TableReader<'t>,
+}
+
 impl Checker<'_> {
-    /// Reads the identifier and the source of a capture. It also returns the table, so that the caller can read
-    /// `severity`, `why` and `fix` later: the two texts may name a group that a later capture defines.
-    pub(super) fn capture<'t>(&mut self, table: TableReader<'t>) -> (String, Option<RuleKind>, TableReader<'t>) {
+    /// Reads the identifier and the source of a capture, and defines its groups.
+    ///
+    /// The keys `severity`, `why` and `fix` are left for the caller to read after all captures. This is necessary
+    /// because `why` and `fix` may contain a placeholder such as `{version}` whose group a later capture defines.
+    pub(super) fn capture<'t>(&mut self, table: TableReader<'t>) -> PartlyReadCapture<'t> {
         let mut table = table.reserve(&["when"]);
         let id = self.rule_id(&mut table);
         let [path, file_name, fact] = ["path", "file-name", "fact"].map(|key| table.string(key));
@@ -52,7 +62,7 @@ impl Checker<'_> {
             }
         };
         self.has_invalid_capture |= capture.is_none();
-        (id, capture.map(RuleKind::Capture), table)
+        PartlyReadCapture { id, kind: capture.map(RuleKind::Capture), table }
     }
 
     /// Builds a capture from a regular expression. Its named groups must not be defined elsewhere.
@@ -98,7 +108,8 @@ impl Checker<'_> {
             let Some(rule) = self.entry_rule(entry) else { continue };
             let known: Vec<&str> =
                 rule.probes.iter().flat_map(|spec| spec.kind.facts.iter().map(|(name, _)| *name)).collect();
-            // Some probes take definitions of further facts as settings of the form `name=value`.
+            // A rule file can define further facts in the settings of a probe. For example, `facts = ["tag=/0/Tag"]`
+            // makes the JSON probe report the fact `tag`.
             let setting_keys = ["facts", "schemes"];
             let settings = rule.probes.iter().flat_map(|spec| setting_keys.map(|key| spec.settings.get(key)));
             let definitions = settings.flatten().flatten();
@@ -145,7 +156,7 @@ impl Checker<'_> {
 
     /// Compiles a regular expression, and returns it with the names of its groups.
     fn expression(&self, text: &Spanned<String>) -> Option<(Expression, Vec<String>)> {
-        // Paths are bytes, as in patterns. Unicode classes would also take several times longer to compile.
+        // Unicode mode is off, because paths need not be UTF-8. It would also make compiling several times slower.
         let mut builder = RegexBuilder::new(&text.value);
         let regex = match builder.unicode(false).size_limit(MAX_REGEX_BYTES).dfa_size_limit(MAX_REGEX_BYTES).build() {
             Ok(regex) => regex,

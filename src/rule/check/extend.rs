@@ -43,7 +43,7 @@ impl Checker<'_> {
             self.problems.invalid(&id.span, format!("{} has no rule `{}`", base.id, id.value));
         }
         let is_removed = |id: &str| without.iter().any(|removed| removed.value == id);
-        self.removed = base.rules.iter().filter(|rule| is_removed(&rule.id)).map(|rule| rule.table).collect();
+        self.removed_kinds = base.rules.iter().filter(|rule| is_removed(&rule.id)).map(|rule| rule.table).collect();
         let replaced: HashSet<&str> = rules.iter().filter_map(|(_, table)| table.text("id")).collect();
 
         let mut set = RuleSetContent { base: Some(Arc::clone(&base)), warnings: Vec::new(), ..(**base).clone() };
@@ -60,6 +60,8 @@ impl Checker<'_> {
 
         let applies_to_whole_archive = !table.has("root") && (table.has("detect") || !rules.is_empty());
         if applies_to_whole_archive {
+            // The inherited patterns lose their root. If that root could be in any directory, they get the prefix `**/`
+            // so that they still match there.
             let inherited_root = set.root.take();
             if let Some(RootRule { must_be_at_top: false, .. }) = inherited_root {
                 let detect = set.detect.iter_mut().flat_map(|detect| &mut detect.patterns);
@@ -85,8 +87,8 @@ impl Checker<'_> {
             |kind: &RuleKind| matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Sequence(_));
         let has_rules =
             self.set.rules.iter().any(|rule| is_requirement(&rule.kind)) || self.set.archive.min_entries.is_some();
-        // A rule set with `declines` only says that it cannot check the layout, so it needs no rules. If the base is
-        // invalid, the rules may well be there.
+        // A rule set with `declines` only says that it cannot check the layout, so it needs no rules. If the base could
+        // not be read, its rules are unknown, and a complaint about missing rules could be wrong.
         let needs_rules = self.set.declines.is_none() && !self.is_base_invalid;
         if needs_rules && !has_rules {
             self.problems.missing(
@@ -99,7 +101,7 @@ impl Checker<'_> {
         }
 
         let warnings = self.warnings;
-        unused::add_warnings(&self.set, &self.probe_spans, &self.removed, &warnings);
+        unused::add_warnings(&self.set, &self.probe_spans, &self.removed_kinds, &warnings);
         for id in dependent {
             warnings.invalid(&self.extends, format!("`without` also removes `{id}`, which needs what it removes"));
         }

@@ -10,7 +10,7 @@ use crate::kind::{EntryRule, Relation, RuleKind};
 use crate::table::{Spanned, TableReader, values};
 
 impl Checker<'_> {
-    /// Reads a relation. `kind` is the key of its table, such as `pair`.
+    /// Reads a relation. `kind` is `pair` for a `[[pair]]`, and so on.
     pub(super) fn relation(&self, kind: &'static str, table: &mut TableReader<'_>) -> Option<RuleKind> {
         let relation = match kind {
             "pair" => {
@@ -58,10 +58,11 @@ impl Checker<'_> {
             // The only remaining relation is `raft`.
             _ => {
                 table.require("wal");
-                let named =
+                let [wal, snapshot, key, database, leftover] =
                     ["wal", "snapshot", "key", "database", "leftover"].map(|key| self.named_entry(kind, table, key));
-                let knows_leftovers = matches!(named, [.., Some(_)]);
-                Relation::Raft { files: named.into_iter().flatten().collect(), knows_leftovers }
+                let knows_leftovers = leftover.is_some();
+                let files = [wal, snapshot, key, database, leftover].into_iter().flatten().collect();
+                Relation::Raft { files, knows_leftovers }
             }
         };
         Some(RuleKind::Relation(relation))
@@ -70,8 +71,8 @@ impl Checker<'_> {
     /// Warns that a relation is dropped because `key` is an empty list. This is not an error, because existing rule
     /// files must still load.
     ///
-    /// This is also called if `key` is missing or has the wrong type. The warning is then wrong but harmless: such a
-    /// file is invalid, and the warnings of an invalid file are discarded.
+    /// Callers need not distinguish an empty list from a key that is missing or has the wrong type. Those mistakes make
+    /// the file invalid, and the warnings of an invalid file are never shown.
     fn warn_about_empty_list(&self, relation: &str, table: &TableReader<'_>, key: &str) {
         let message = format!("this [[{relation}]] checks nothing, because `{key}` is empty");
         let help = format!("name an [[entry]] rule in `{key}`, or remove the [[{relation}]]");
@@ -100,7 +101,8 @@ impl Checker<'_> {
         for name in &names {
             let Some(rule) = self.entry_rule(name) else { continue };
             self.check_probe(rule, name, relation, key);
-            // `[[together]]` derives the directory of a member from the patterns of its rule.
+            // `[[together]]` compares the directories that the leading `**` matches, as in `**/raft/wal`. It finds such
+            // a directory by removing a fixed number of components from the path of a member.
             if relation == "together" && rule.directory_levels().is_none() {
                 let need = "needs patterns of one depth that start with `**/` for [[together]]";
                 self.problems.invalid(&name.span, format!("`{}` {need}", name.value));

@@ -14,7 +14,7 @@ use crate::set::RuleSetContent;
 
 /// Describes one kind of probe result, the tables that consume it, and the warning to give if none does.
 struct Consumer {
-    /// The keys of the tables that consume the result.
+    /// The kinds of tables that consume the result, such as `pair` for `[[pair]]`.
     tables: &'static [&'static str],
     named_in: ConsumingKey,
     /// A rule produces the result if it has one of these probes.
@@ -48,19 +48,21 @@ impl ConsumingKey {
     }
 }
 
-/// Adds warnings about unused probe results. Inherited rules get no warning: `probe_spans` holds only the file's own
-/// rules, with the position of their first probe.
+/// Adds warnings about unused probe results.
 ///
-/// `removed` lists the table keys of the rules that `without` removes. The author evidently does not want such tables,
-/// so no warning suggests one.
+/// `probe_spans` maps the file's own rules to the position of their first probe. Inherited rules are not in it, and get
+/// no warning.
+///
+/// `removed_kinds` holds the kinds of the inherited tables that the file removes with the key `without`. For example,
+/// it holds `pair` if the author has removed a `[[pair]]`. No warning then suggests adding a `[[pair]]` again.
 pub(super) fn add_warnings(
     set: &RuleSetContent,
     probe_spans: &HashMap<String, Range<usize>>,
-    removed: &[&str],
+    removed_kinds: &[&str],
     warnings: &Problems,
 ) {
     for consumer in consumers(set) {
-        if consumer.tables.iter().any(|table| removed.contains(table)) {
+        if consumer.tables.iter().any(|table| removed_kinds.contains(table)) {
             continue;
         }
         let is_unused = |rule: &&Rule| consumer.has_input_from(rule) && !consumer.is_applied_to(rule, set);
@@ -88,7 +90,9 @@ pub(super) fn add_warnings(
 }
 
 fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
-    // If a registry stores its blobs by identifier, their digests are in another backup and cannot be resolved here.
+    // The files of an image registry refer to blobs by digest. Some registries store the blobs under an identifier
+    // instead, and keep the mapping from digests to identifiers in another backup. A `[[reference]]` could not find the
+    // blobs of such a registry, so none is suggested.
     let blobs: &[&str] = if uses_probe(set, "registry-id-blob") { &[] } else { &["registry-blob", "registry-link"] };
     // A `[[raft]]` needs a log, so it is only suggested for snapshots and keys if the rule set also reads a log.
     let logs: &[&str] = if uses_probe(set, "raft-log") { &["raft-log", "raft-snapshot", "swarm-key"] } else { &[] };
@@ -172,8 +176,8 @@ fn can_be_paired(unused: &[&Rule], set: &RuleSetContent) -> bool {
     has_counterpart && uses_probe(set, "certificate")
 }
 
-/// Returns whether a rule captures public keys. Such a rule compares the keys, because different values of one captured
-/// group are reported as a conflict.
+/// Returns whether a rule captures the fact `public-key`. Such a rule does the job of a `[[pair]]`: a capture reports a
+/// conflict if it finds different values, so it reports a key and a certificate that do not belong together.
 fn compares_keys(rule: &Rule) -> bool {
     let RuleKind::Capture(capture) = &rule.kind else { return false };
     matches!(&capture.source, CaptureSource::Fact { name, .. } if name == "public-key")

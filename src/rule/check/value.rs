@@ -65,8 +65,8 @@ impl Checker<'_> {
 
     /// Reports a problem unless a `[[capture]]` defines the named value (the group) `name`.
     pub(super) fn check_group(&self, name: &str, span: &Range<usize>) {
-        // `self.set` may still lack captures of this file, because all captures are read before the first one is added.
-        // Their groups are already in `first_uses`, though.
+        // The `why` of one capture may use the group of a later capture, which is not in `self.set` yet. The groups of
+        // this file are therefore taken from `first_uses`, which already holds all of them.
         let defined_here = self.first_uses.keys().filter_map(|key| match key {
             UniqueName::Group(group) => Some(group.as_str()),
             _ => None,
@@ -99,8 +99,8 @@ impl Checker<'_> {
             Some(Spanned { value: 0, span }) if quantity == Quantity::Count => {
                 self.problems.invalid_with_help(span, "`max = 0` allows no entry", "use [[forbidden]] instead");
             }
-            // This is only a warning, because existing rule files must still load. Such a file can be in use: its rule
-            // passes as long as the member is optional and absent.
+            // No member can satisfy these bounds, but the rule still passes if its member is optional and absent. Rule
+            // files with this mistake may therefore be in use. They must keep loading, so this is only a warning.
             Some(Spanned { value: 0, span }) if min > 0 => {
                 let message = format!("no file can have this size: the maximum 0 is below the minimum {min}");
                 let help = "remove `max` to allow any larger size, or `min` to require an empty file";

@@ -160,9 +160,9 @@ fn push_literal(name: &[u8], out: &mut String) {
 
 /// Replaces names at `depth` that vary between the archives, such as host names, with `*`.
 ///
-/// Names that all archives share are ignored. The names in a directory vary if each archive then has exactly one name
-/// left there, such as `hosts/alpha` in one archive and `hosts/beta` in the other. Returns `None` if there is no such
-/// directory.
+/// For example, `hosts/alpha` in one archive and `hosts/beta` in the other both become `hosts/*`. This happens only if
+/// each archive has exactly one name in that directory, apart from the names that all archives share. Returns `None` if
+/// no directory qualifies.
 fn merge_varying_names(
     patterns: &BTreeMap<String, ArchiveSet>,
     depth: usize,

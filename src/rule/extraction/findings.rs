@@ -97,7 +97,7 @@ impl FindingCollector {
         }
     }
 
-    /// Counts findings that the caller dropped. This has no effect unless their group already exists.
+    /// Adds to the number of dropped findings of a group. The caller must have added a finding to that group before.
     pub(super) fn add_dropped(&mut self, topic: FindingTopic, code: &'static Code, severity: Severity, dropped: u64) {
         if let Some(group) = self.group(topic, code, severity) {
             group.dropped = group.dropped.saturating_add(dropped);

@@ -33,10 +33,11 @@ impl ExtractionCheck {
         places: &[ExtractedPath],
         previous: Previous,
     ) {
-        // If the member's own path is absolute, an absolute target just names another member.
-        let is_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
+        // In an archive with absolute paths, a link from `/b` to `/a` just names the member `/a`. An absolute target is
+        // only suspicious if the link's own path is relative.
+        let is_unexpectedly_absolute = entry.link.starts_with(b"/") && !entry.path.starts_with(b"/");
         let is_unsafe_path = unsafe_reason(entry.link).is_some();
-        if is_absolute || is_unsafe_path {
+        if is_unexpectedly_absolute || is_unsafe_path {
             let message = "hard link to a target outside the extraction directory";
             self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, message);
         }
@@ -69,10 +70,11 @@ impl ExtractionCheck {
             target_paths.extend(resolved.inside.into_iter().map(|place| Cow::Owned(place.path().to_vec())));
         }
 
-        // The index already contains this hard link, which must not count as its own target.
+        // A link from `a` to `a` needs an earlier member `a`. A look-up in the index cannot tell whether there is one,
+        // because the link itself has already been added. `previous` holds the state from before that.
         let has_earlier_member = matches!(previous, Previous::Kind(kind) if kind.is_member());
-        let is_itself = *target == *path && !has_earlier_member;
-        if is_itself {
+        let is_own_target = *target == *path && !has_earlier_member;
+        if is_own_target {
             self.add_unresolved(entry, &target);
         } else {
             self.check_hard_link_target(entry, &target, &target_paths);
@@ -95,7 +97,7 @@ impl ExtractionCheck {
 
     /// Remembers a hard link whose target has not been seen, for [`Self::report_unresolved`].
     fn add_unresolved(&mut self, entry: &Entry<'_>, target: &[u8]) {
-        // If the path index is incomplete, the target may be one of the members that it lacks.
+        // If the path index is full, the target may be an earlier member that did not fit. Nothing is reported then.
         if self.paths.untracked > 0 {
             return;
         }

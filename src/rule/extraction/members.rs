@@ -43,7 +43,8 @@ impl MemberChecks {
     pub(super) fn check(&mut self, entry: &Entry<'_>, name: &[u8]) {
         self.check_name(entry, name);
         let path = || escaped_short(entry.path);
-        // Python's tarfile stores the top directory as `/` if its name is empty. All programs extract it as `.`.
+        // Python's tarfile writes `/` for a directory that was added with an empty name. All programs extract that as
+        // `.`, so it is not reported as an absolute path.
         let is_top = entry.kind == EntryKind::Directory && entry.path == b"/";
         if entry.path.starts_with(b"/") && !is_top {
             self.absolute.add(entry, path);

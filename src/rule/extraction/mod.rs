@@ -26,15 +26,17 @@
 //! - **Hard link** to a missing member, a directory or a later member: error, because it cannot be created.
 //! - **Hard link to a symbolic link**: warning, because systems disagree on whether to follow it. It is an error if the
 //!   symbolic link leads outside.
-//! - **Written over another member** through a link: reported like any duplicate path. If all extractors would
-//!   overwrite that member, an error is added, because the restored file is then not the member with that path.
+//! - **Written over another member** through a link, as `link/a` is written over `data/a` if `link -> data`: reported
+//!   like any duplicate path. If all extractors would do so, an error is added, because the restored `data/a` then
+//!   always has the content of `link/a`.
 //! - **Two types at one path**: error for a file and a directory, because no reader extracts both; warning for a link.
-//! - **Collisions**: warning. Where the backup was made, both paths existed, but on macOS and Windows one is lost, or a
-//!   link is taken for a directory (CVE-2026-23950).
+//! - **Collisions**, such as `README` and `readme`: warning. Both paths existed where the backup was made, but macOS
+//!   and Windows treat them as one. A file is then lost, or a member is written through a link (CVE-2026-23950).
 //! - **Devices, set-user-ID and world-writable files, control characters, future times**: warning, because product
 //!   backups do not have them. FIFOs, whiteouts, leading dashes, names reserved on Windows and times before 1970 are
 //!   common: info.
 
+mod destination;
 mod findings;
 mod hard_links;
 mod members;
@@ -52,6 +54,7 @@ use veritar_core::{
     to_u64,
 };
 
+use destination::Route;
 use findings::{FindingCollector, MemberTally};
 use hard_links::UnresolvedLink;
 use members::MemberChecks;
@@ -133,8 +136,10 @@ impl ExtractionCheck {
         self.members.check(entry, name);
         let previous = self.paths.add_member(self.paths.hash(path), kind);
         self.check_duplicate(entry, path, kind, previous);
-        // Each path is checked for collisions once. A path that was only written through a link has not been checked.
-        if matches!(previous, Previous::Nothing | Previous::Kind(PathKind::LinkedFile)) {
+        // A path is checked for collisions when a member first names it, either as its own path or as a parent. A
+        // `LinkedFile` is in the index only because a link led there, so no member has named that path yet.
+        let is_newly_named = matches!(previous, Previous::Nothing | Previous::Kind(PathKind::LinkedFile));
+        if is_newly_named {
             self.check_collision(entry, path);
         }
         if path.is_empty() {
@@ -142,17 +147,32 @@ impl ExtractionCheck {
         }
 
         let has_plain_parent = unsafe_reason.is_none() && self.check_parents(entry, parent);
-        let follows_links = self.place_member(entry, path, name, previous, has_plain_parent);
-        if !follows_links && let Previous::Kind(previous) = previous {
+        // Most members have nothing to do with links, and skip the costly resolution of their path.
+        let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
+        let needs_resolution = is_link || !has_plain_parent || self.may_be_earlier_link(path, name);
+        let route = if needs_resolution { self.check_destination(entry, path, previous) } else { Route::Direct };
+        if route == Route::Direct
+            && let Previous::Kind(previous) = previous
+        {
             self.check_kind(entry, previous, kind);
         }
 
         // Update the cached plain directory. The members after a directory are probably inside it.
         if kind != PathKind::Directory {
             self.leave_plain_directory(path);
-        } else if has_plain_parent && !follows_links {
+        } else if has_plain_parent && route == Route::Direct {
             self.symlinks.move_without_links(&mut self.plain_directory, path);
         }
+    }
+
+    /// Returns whether an earlier symbolic link may be at `path`, whose last component is `name`. `check_parents` must
+    /// have found the parent of `path` to be plain, because this reuses the hashes in `plain_directory`.
+    fn may_be_earlier_link(&self, path: &[u8], name: &[u8]) -> bool {
+        if self.symlinks.is_empty() {
+            return false;
+        }
+        let parent_depth = path.iter().filter(|byte| **byte == b'/').count();
+        self.symlinks.may_contain(&self.plain_directory, parent_depth, name)
     }
 
     /// Reports a member whose path is already taken. Repeated directories and hard links to themselves are harmless.
@@ -250,15 +270,16 @@ impl ExtractionCheck {
         self.findings.add(FindingTopic::Destination, &code::ENTRY_LINK_LOOP, Severity::Error, entry, message);
     }
 
-    /// Registers the parent directories of a member, and reports a parent that is a file. Returns whether the path
-    /// `parent` is free of symbolic links.
+    /// Adds the parent directories of a member to the path index, and reports a parent that is a file. Returns whether
+    /// the path `parent` is plain (free of symbolic links).
     fn check_parents(&mut self, entry: &Entry<'_>, parent: &[u8]) -> bool {
+        // The cached directory and its parents have been checked for an earlier member.
         if parent.is_empty() || contains(parent, self.plain_directory.path()) {
             return true;
         }
 
         let mut non_directory_parent = None;
-        // Hashing each parent takes quadratic time, so only paths within the limits are checked.
+        // Hashing all parents takes time that is quadratic in the length of the path, so long paths are skipped.
         let depth = to_u64(parent.split(|byte| *byte == b'/').count());
         let is_checked = to_u64(parent.len()) <= self.max_path_bytes && depth <= self.max_path_depth;
         let mut directory = if is_checked { parent } else { &[] };
@@ -288,141 +309,6 @@ impl ExtractionCheck {
         is_plain
     }
 
-    /// Determines where a member is written, and reports problems with that destination. It also records the member's
-    /// effect on later paths: a link is registered, and a directory may replace an earlier link. Returns whether the
-    /// member is written through a link.
-    fn place_member(
-        &mut self,
-        entry: &Entry<'_>,
-        path: &[u8],
-        name: &[u8],
-        previous: Previous,
-        has_plain_parent: bool,
-    ) -> bool {
-        let is_link = matches!(entry.kind, EntryKind::Symlink | EntryKind::Hardlink);
-        // Most members are neither links nor behind a link, and need no resolution.
-        if has_plain_parent && !is_link {
-            if self.symlinks.is_empty() {
-                return false;
-            }
-            let depth = path.iter().filter(|byte| **byte == b'/').count();
-            if !self.symlinks.may_contain(&self.plain_directory, depth, name) {
-                return false;
-            }
-        }
-
-        // `created` is where the member itself is created. If a link is already there and the extractor keeps it, the
-        // content and mode go to the link's target instead, which is `redirected`.
-        let created = self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Keep);
-        let is_on_link =
-            entry.kind != EntryKind::Symlink && created.inside.iter().any(|place| self.symlinks.is_link(place));
-        let redirected = is_on_link.then(|| self.symlinks.resolve(&ExtractedPath::default(), path, FinalLink::Follow));
-        let destination = redirected.as_ref().unwrap_or(&created);
-        let follows_links = destination.follows_links || destination.is_endless;
-
-        // A path that leads outside without any link, such as `../x`, has already been reported as unsafe.
-        if destination.leads_outside && follows_links {
-            self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
-        } else if destination.is_endless {
-            self.report_endless(entry, "written through");
-        } else if follows_links && entry.kind.is_file() && !self.has_linked_directory(path, destination) {
-            let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
-            self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
-        } else if follows_links {
-            let place = match destination.inside.first() {
-                Some(place) => format!(" to {}", escaped_short(place.path())),
-                None => String::new(),
-            };
-            self.written_through_links.add(entry, || format!("{}{place}", escaped_short(path)));
-        }
-
-        // The destination is certain if all extractors resolve the path to the same single place.
-        let is_certain = redirected.is_none() && created.follows_links && created.inside.len() == 1;
-        let additional_places = redirected
-            .iter()
-            .flat_map(|resolution| &resolution.inside)
-            .filter(|place| created.inside.iter().all(|known| known.path() != place.path()));
-        self.check_overwritten(entry, path, created.inside.iter().chain(additional_places), is_certain);
-
-        match entry.kind {
-            EntryKind::Symlink => self.add_symlink(entry, &created.inside, previous),
-            EntryKind::Hardlink => self.add_hard_link(entry, path, &created.inside, previous),
-            EntryKind::Directory => created.inside.iter().for_each(|place| self.symlinks.mark_replaced(place)),
-            _ => {}
-        }
-        follows_links
-    }
-
-    /// Returns whether the directory exists into which a link leads the file at `path`. Extractors create missing
-    /// parents of a member, but not the missing target of a link. For `link/a` with `link -> data`, an earlier member
-    /// must therefore have created `data`.
-    ///
-    /// If `destination` has several places, it is enough that the directory exists for one of them.
-    fn has_linked_directory(&self, path: &[u8], destination: &Resolution) -> bool {
-        if self.paths.untracked > 0 {
-            // The path index is incomplete, and the directory may be among the paths that it lacks.
-            return true;
-        }
-        let after_link = path.get(path.len().saturating_sub(destination.bytes_after_link)..).unwrap_or_default();
-        destination.inside.iter().any(|place| {
-            let directory = linked_directory(place.path(), after_link);
-            let is_extraction_directory = directory.is_empty();
-            is_extraction_directory || self.paths.kind(self.paths.hash(directory)).is_some()
-        })
-    }
-
-    /// Adds `places` to the path index. They are the destinations of a member that is written through links. If an
-    /// earlier member is at one of them, reports that it is overwritten. `is_certain` says that all extractors would
-    /// overwrite it, which adds an error.
-    fn check_overwritten<'p>(
-        &mut self,
-        entry: &Entry<'_>,
-        path: &[u8],
-        places: impl Iterator<Item = &'p ExtractedPath>,
-        is_certain: bool,
-    ) {
-        let mut overwritten = None;
-        for place in places.filter(|place| place.path() != path) {
-            if self.add_linked(place, entry.kind) {
-                overwritten = overwritten.or(Some(place));
-            }
-        }
-        let Some(place) = overwritten else { return };
-        let message = format!("replaces the earlier member {}", escaped_short(place.path()));
-        if is_certain {
-            let (topic, code) = (FindingTopic::Destination, &code::ENTRY_THROUGH_LINK);
-            self.findings.add(topic, code, Severity::Error, entry, || format!("{message}, through a symbolic link"));
-        }
-        self.report(FindingTopic::Duplicate, &code::ENTRY_DUPLICATE, entry, &message);
-    }
-
-    /// Adds `place` and its parents to the path index, for a member that is written there through a link. Returns
-    /// whether something other than a directory was already at `place`.
-    fn add_linked(&mut self, place: &ExtractedPath, kind: EntryKind) -> bool {
-        let path = place.path();
-        let kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
-        let previous = self.paths.add_implied(self.paths.hash(path), kind);
-        let is_replaced = matches!(previous, Previous::Kind(previous) if !previous.is_directory());
-        // Hashing each parent takes quadratic time, as in `check_parents`.
-        let is_short = to_u64(path.len()) <= self.max_path_bytes;
-        if previous == Previous::Nothing && is_short {
-            self.add_implied_parents(path);
-        }
-        is_replaced
-    }
-
-    /// Adds the parents of `path` to the path index, from the innermost one up to the first that is already known.
-    fn add_implied_parents(&mut self, path: &[u8]) {
-        let mut parent = parent_path(path);
-        while !parent.is_empty() {
-            let previous = self.paths.add_implied(self.paths.hash(parent), PathKind::ImpliedDirectory);
-            if previous != Previous::Nothing {
-                break;
-            }
-            parent = parent_path(parent);
-        }
-    }
-
     /// Forgets the cached plain directory if it is at or below `path`, which is no longer a directory.
     fn leave_plain_directory(&mut self, path: &[u8]) {
         if contains(path, self.plain_directory.path()) {
@@ -434,7 +320,8 @@ impl ExtractionCheck {
     fn add_symlink(&mut self, entry: &Entry<'_>, places: &[ExtractedPath], previous: Previous) {
         let (mut leads_outside, mut is_endless) = (false, false);
         for place in places {
-            // Systems may refuse to replace an earlier file or directory by a link, so the link may not exist there.
+            // If a file or directory is already there, an extractor may keep it and fail to create the link. Later
+            // paths must then be resolved both with and without the link.
             let is_not_symlink = |kind| kind != PathKind::Symlink;
             let is_occupied = matches!(previous, Previous::Kind(kind) if is_not_symlink(kind))
                 || self.paths.kind(self.paths.hash(place.path())).is_some_and(is_not_symlink);
@@ -481,8 +368,8 @@ impl ExtractionCheck {
             PathKind::Special => "an earlier device or FIFO",
             PathKind::File => "an earlier file",
         };
-        // A directory and a non-directory cannot both be extracted. An earlier link is the exception, because a
-        // directory can replace it or be created at its target.
+        // A directory and a file cannot both be extracted to one path. A directory after a symbolic link is only a
+        // warning, because extractors either replace the link or create the directory at its target.
         let is_conflict = previous.is_directory() != kind.is_directory() && previous != PathKind::Symlink;
         let severity = if is_conflict { Severity::Error } else { Severity::Warning };
         let message = || format!("{} has the path of {previous_name}", entry.kind.as_str());
@@ -490,76 +377,7 @@ impl ExtractionCheck {
     }
 }
 
-/// Returns the directory into which a link leads a file. `place` is where the file is written, and `after_link` is the
-/// part of the member's path that comes after the link.
-///
-/// For example, `link/a/b` with `link -> data` has the place `data/a/b`. Removing `a/b` leaves `data`.
-fn linked_directory<'p>(mut place: &'p [u8], mut after_link: &[u8]) -> &'p [u8] {
-    if after_link.is_empty() {
-        // The file has the path of the link itself. Writing it creates the link's target, so only the parent of that
-        // target has to exist.
-        return parent_path(place);
-    }
-    while !after_link.is_empty() && base_name(after_link) == base_name(place) {
-        after_link = parent_path(after_link);
-        place = parent_path(place);
-    }
-    place
-}
-
 /// Whether `path` is `directory` or below it.
 fn contains(directory: &[u8], path: &[u8]) -> bool {
     path.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with(b"/"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the highest severity of `entry/through-link`. The members are written as `directory/`, `link -> target`
-    /// or `file`.
-    fn through_link_severity(members: &[&str]) -> Option<Severity> {
-        let mut check = ExtractionCheck::new(&Limits::default(), None);
-        for member in members {
-            let (path, kind, link) = match member.split_once(" -> ") {
-                Some((path, target)) => (path, EntryKind::Symlink, target),
-                None if member.ends_with('/') => (*member, EntryKind::Directory, ""),
-                None => (*member, EntryKind::File, ""),
-            };
-            check.entry(&Entry { link: link.as_bytes(), ..Entry::new(path.as_bytes(), kind) });
-        }
-        let findings = check.finish(Depth::default()).into_iter().flat_map(FindingGroup::into_findings);
-        findings.filter(|finding| finding.code == &code::ENTRY_THROUGH_LINK).map(|finding| finding.severity).max()
-    }
-
-    /// In each case, `open` with `O_CREAT` fails for the last member, even after `mkdir -p` on its parent.
-    #[test]
-    fn a_file_behind_a_link_to_a_missing_directory_is_an_error() {
-        let cases: [&[&str]; 6] = [
-            &["usr/", "a/other -> ../usr/lib", "a/other/x"],
-            &["usr/", "a/lib -> ../usr/lib", "a/lib/x"],
-            &["usr/", "a/lib -> ../usr/lib", "a/lib/sub/x"],
-            &["d/", "first -> d", "second -> first/missing", "second/x"],
-            &["d/", "e/", "first -> d", "d/second -> ../e/second", "first/second/x"],
-            &["link -> missing/x", "link"],
-        ];
-        for members in cases {
-            assert_eq!(through_link_severity(members), Some(Severity::Error), "{members:?}");
-        }
-    }
-
-    #[test]
-    fn a_file_behind_a_link_to_an_existing_directory_is_a_warning() {
-        let cases: [&[&str]; 6] = [
-            &["usr/lib/", "a/lib -> ../usr/lib", "a/lib/x"],
-            &["usr/lib/", "a/lib -> ../usr/lib", "a/lib/sub/x"],
-            &["d/sub/", "first -> d", "second -> first/sub", "second/x"],
-            &["link -> .", "link/sub/x"],
-            &["b/", "a/x -> ../b/x", "a/x"],
-            &["link -> x", "link"],
-        ];
-        for members in cases {
-            assert_eq!(through_link_severity(members), Some(Severity::Warning), "{members:?}");
-        }
-    }
 }

@@ -1,8 +1,8 @@
 //! Checks a path in isolation: whether it is safe to extract, and whether other systems, terminals or shells would
 //! misinterpret it.
 //!
-//! Every path of an archive passes through here. The first tests therefore use `fold` with bit operations instead of
-//! `any`, so that the compiler can vectorise them.
+//! Every path of an archive passes through here. Several functions therefore begin with a quick scan of the bytes.
+//! These scans use `Iterator::fold` with bit operations instead of `any`, so that the compiler can vectorise them.
 
 use unicase::UniCase;
 use unicode_normalization::UnicodeNormalization as _;

@@ -1,9 +1,10 @@
 //! An index of all paths seen so far and their file types. It stores hashes, and takes 15 bytes per path.
 //!
-//! The index also finds collisions: different paths that macOS or Windows treat as the same. For that purpose, paths
-//! are folded to a canonical form (see [`folded`]). A path with capitals, non-ASCII letters or trailing dots costs
-//! about 20 more bytes, for the hash of its folded form and the position of its text. Any other path is its own folded
-//! form, so it needs no second hash.
+//! The index also finds collisions: different paths that macOS or Windows treat as the same. Two paths collide if they
+//! have the same *folded form* (see [`folded`]). For example, `README` and `Readme.` both fold to `readme`.
+//!
+//! Most paths equal their folded form, and are stored only once. Any other path costs about 20 more bytes, for the hash
+//! of its folded form and the position of its text.
 
 use veritar_core::{HashIndex, KeyHash, Limits, to_usize};
 
@@ -22,7 +23,7 @@ pub(super) enum PathKind {
     /// A directory that is not a member, but contains one.
     #[default]
     ImpliedDirectory,
-    /// A file that a member with another path wrote through a symbolic link.
+    /// A file that was written through a symbolic link, such as `data/a` for the member `link/a` if `link -> data`.
     LinkedFile,
     Directory,
     File,
@@ -139,7 +140,7 @@ impl PathIndex {
             self.text_positions.insert(form_hash, position.to_ne_bytes());
         }
 
-        // An earlier path that is its own folded form is stored only in `kinds`.
+        // `README` also collides with an earlier `readme`. That path needed no folding, so it is only in `kinds`.
         let is_form_an_earlier_path = form != path && self.kind(self.hash(&form)).is_some();
         if is_form_an_earlier_path { Some(Collision::With(form)) } else { collision }
     }

@@ -54,8 +54,8 @@ impl PathWatch {
         // This must be decided before the member's places are watched. Otherwise, a new hard link to the watched file
         // would count as a change of that file.
         let is_uncertain = places.is_endless || self.symlinks.untracked > 0;
-        // The member's own path is tested separately, because a name such as `c:backup.tar` resolves to no place: it
-        // begins with a drive letter on Windows, although it is an ordinary name elsewhere.
+        // The member's own path is tested as well, because it can be missing from `places`. For example, resolution
+        // takes the `c:` of `c:backup.tar` for a drive letter and returns no place, but Unix extracts that file.
         let is_changed = is_uncertain
             || self.is_changed_at(&path, entry.kind)
             || places.inside.iter().any(|place| self.is_changed_at(place.path(), entry.kind));
@@ -80,9 +80,11 @@ impl PathWatch {
 
     /// Records a symbolic link to `target` at each of `places`.
     fn add_symlink(&mut self, places: &[ExtractedPath], target: &[u8]) {
-        // The link may replace an earlier member or be replaced by a later one, so both outcomes are assumed.
+        // This watch does not track other members with the same path. It assumes that any link may have been replaced,
+        // so that later paths are resolved both with and without the link.
+        let may_be_replaced = true;
         for place in places {
-            self.symlinks.add(place, target, true);
+            self.symlinks.add(place, target, may_be_replaced);
         }
     }
 
@@ -104,13 +106,14 @@ impl PathWatch {
         }
     }
 
-    /// Returns the places where a member with this path may be written. A link that leads outside could lead back into
-    /// the extraction directory, so it is marked as unresolvable (`is_endless`).
+    /// Returns the places where a member with this path may be written.
     fn resolve(&mut self, path: &[u8], final_link: FinalLink) -> Resolution {
         let base = ExtractedPath::default();
         let mut places = self.symlinks.resolve(&base, path, final_link);
-        places.is_endless |= places.leads_outside && places.follows_links;
-        // GNU tar removes everything up to the last `..`.
+        // A link such as `/restore/data` seems to lead outside, but leads back in if the archive is extracted to
+        // `/restore`. The member could then be written anywhere, so its path is marked as unresolvable.
+        places.is_endless |= places.leads_outside && places.has_link;
+        // GNU tar removes everything up to the last `..`, so it extracts `a/b/../c` as `c`.
         if let Some(rest) = after_last_dot_dot(path) {
             places.inside.extend(self.symlinks.resolve(&base, rest, final_link).inside);
         }
@@ -124,8 +127,8 @@ impl PathWatch {
     /// Returns whether a member at `place` replaces the watched file, or replaces one of its parents with a
     /// non-directory.
     fn is_changed_at(&self, place: &[u8], kind: EntryKind) -> bool {
-        let is_parent = |watched: &Vec<u8>| kind != EntryKind::Directory && contains(place, watched);
-        self.is_watched(place) || self.paths.iter().any(is_parent)
+        let replaces_parent = |watched: &Vec<u8>| kind != EntryKind::Directory && contains(place, watched);
+        self.is_watched(place) || self.paths.iter().any(replaces_parent)
     }
 }
 

@@ -1,10 +1,12 @@
 //! Tracks the symbolic links of an archive, and resolves paths through them.
 //!
-//! A link is stored under the path where extraction creates it, which differs from its own path if that goes through
-//! another link. Extractors disagree on a second member at the same path: GNU tar replaces a link, whereas CPython
-//! follows or keeps it. A link therefore keeps every target that it was ever given, and a link that a directory may
-//! have replaced is treated both as a link and as a directory. As a result, a path resolves to a set of possible
-//! destinations, called places. It leads outside if any of them does.
+//! A link is stored under the path where extraction creates it. With `lib -> usr/lib`, a second link `lib/x` is stored
+//! as `usr/lib/x`.
+//!
+//! Extractors disagree on a second member at the same path: GNU tar replaces a link, whereas CPython follows or keeps
+//! it. A link therefore keeps every target that it was ever given. If a directory has the path of a link, that path is
+//! treated both as a link and as a directory. Resolution tries each possibility in a *branch* of its own, and so yields
+//! a set of destinations, called *places*. A path counts as leading outside if any of its branches leads outside.
 //!
 //! Links, branches and memory are limited, and the result says when a limit was reached. Resolution does not stop at
 //! PATH_MAX, because checkers that give up there accept unsafe paths (CVE-2025-4517).
@@ -97,7 +99,7 @@ pub(super) struct Resolution {
     /// Whether resolution was abandoned because of a loop or a limit.
     pub(super) is_endless: bool,
     /// Whether the path goes through any link.
-    pub(super) follows_links: bool,
+    pub(super) has_link: bool,
     /// The length of the part of the path that comes after its last link. If `b` is a link, that part of `a/b/c/d` is
     /// `c/d`. If the places differ in this, the greatest length is stored.
     pub(super) bytes_after_link: usize,
@@ -238,8 +240,8 @@ impl SymlinkTable {
         hasher.finish()
     }
 
-    /// Returns whether a directory may contain a link called `name`. The directory is `place`, shortened to its first
-    /// `depth` components. Only hashes are compared, so only the result `false` is certain.
+    /// Returns whether a directory may contain a link called `name`. The directory consists of the first `depth`
+    /// components of `place`. Only hashes are compared, so `true` can be a false positive.
     pub(super) fn may_contain(&self, place: &ExtractedPath, depth: usize, name: &[u8]) -> bool {
         let parent_hash = match depth.checked_sub(1) {
             None => 0,
@@ -251,8 +253,10 @@ impl SymlinkTable {
         self.links.contains_key(&self.hash(parent_hash, name))
     }
 
-    /// Changes `place` to `path`, which must not contain `..`, and reuses the hashes of their common prefix. If a
-    /// component may be a link, this stops before it and returns false.
+    /// Changes `place` to `path`, and returns true if `path` is free of links. Otherwise, `place` ends just before the
+    /// first component that may be a link. `path` must not contain `..`.
+    ///
+    /// This is cheaper than building a new place, because the hashes of the common prefix are reused.
     pub(super) fn move_without_links(&self, place: &mut ExtractedPath, path: &[u8]) -> bool {
         let contains_path = |place: &ExtractedPath| {
             path.strip_prefix(place.path()).is_some_and(|rest| rest.starts_with(b"/") || rest.is_empty())
@@ -292,7 +296,8 @@ impl SymlinkTable {
         if target.is_empty() {
             return;
         }
-        // An overlong target is truncated. `follow` recognises it by its length, and treats it as unresolvable.
+        // An overlong target is cut to `MAX_TARGET_BYTES`. A path through a target of that length counts as
+        // unresolvable.
         let target = target.get(..MAX_TARGET_BYTES).unwrap_or(target);
         let target = &*without_dots(target);
 
@@ -333,19 +338,19 @@ impl SymlinkTable {
 
     /// Resolves `path` relative to `base`, and charges the work to the shared budget.
     pub(super) fn resolve(&mut self, base: &ExtractedPath, path: &[u8], final_link: FinalLink) -> Resolution {
-        let own_work = to_u64(path.len());
-        let earned = self.max_steps.saturating_mul(WORK_PER_LINK).saturating_add(own_work);
+        let earned = self.max_steps.saturating_mul(WORK_PER_LINK).saturating_add(to_u64(path.len()));
         self.work_left = self.work_left.saturating_add(earned);
 
         let available = self.work_left.min(self.max_steps.saturating_mul(COMPONENTS_PER_LINK));
-        let mut left = available;
-        let resolution = self.resolve_within(&mut left, base, path, final_link);
-        self.work_left = self.work_left.saturating_sub(available.saturating_sub(left));
+        let mut unused = available;
+        let resolution = self.explore_branches(&mut unused, base, path, final_link);
+        let spent = available.saturating_sub(unused);
+        self.work_left = self.work_left.saturating_sub(spent);
         resolution
     }
 
-    /// Resolves `path`, and gives up once `components_left` is used up.
-    fn resolve_within(
+    /// Follows every branch of `path` to its end, and gives up once `components_left` is used up.
+    fn explore_branches(
         &self,
         components_left: &mut u64,
         base: &ExtractedPath,
@@ -375,7 +380,8 @@ impl SymlinkTable {
                 *components_left = components_left.saturating_sub(1);
 
                 if component == b".." {
-                    if branch.place.pop() {
+                    let had_parent = branch.place.pop();
+                    if had_parent {
                         continue;
                     }
                     resolution.leads_outside = true;
@@ -387,16 +393,17 @@ impl SymlinkTable {
                 if final_link == FinalLink::Keep && branch.is_at_end() {
                     continue;
                 }
-                resolution.follows_links = true;
+                resolution.has_link = true;
                 if branch.links_followed >= self.max_steps {
                     resolution.is_endless = true;
                 } else {
                     // Each new branch copies the path so far, which is charged to the budget.
                     let copied = branch.place.path.len().saturating_mul(link.targets.len()) / BYTES_PER_COMPONENT;
                     *components_left = components_left.saturating_sub(to_u64(copied));
-                    follow(link, &branch, &mut branches, &mut branches_left, &mut resolution);
+                    add_target_branches(link, &branch, &mut branches, &mut branches_left, &mut resolution);
                 }
-                // If a directory may have replaced the link, this branch also continues as if it had.
+                // The new branches cover the case that this is a link. The current branch continues only if a directory
+                // may have replaced the link.
                 if !link.may_be_replaced {
                     break;
                 }
@@ -406,8 +413,9 @@ impl SymlinkTable {
     }
 }
 
-/// Adds a branch for each target of a link.
-fn follow<'a>(
+/// Adds a branch for each target of `link`, which `branch` has just reached. A target that cannot be followed is noted
+/// in `resolution` instead.
+fn add_target_branches<'a>(
     link: &'a Symlink,
     branch: &Branch<'a>,
     branches: &mut Vec<Branch<'a>>,
