@@ -4,8 +4,10 @@
 //! is then the *primary* one. The other is *secondary*, and only its errors are reported.
 //!
 //! A *root* is a directory in the archive that holds one backup. It is *in use* if a restore would read it, and a
-//! *copy* otherwise, like `swarm.old`. The *extraction check* predicts what extracting the archive would do, and a
-//! *policy*, which is a key of `[archive]` such as `paths`, sets the severity of its findings.
+//! *copy* otherwise, like `swarm.old`.
+//!
+//! The *extraction check* predicts what extracting the archive would do. A *policy* is a key of `[archive]`, such as
+//! `paths`. It sets the severity of that check's findings.
 
 use std::sync::Arc;
 
@@ -36,8 +38,8 @@ impl RuleEvaluator {
         let mut findings = CappedFindings::new(self.limits.findings_per_code);
         let Selection { in_use, other_products, other_roots, finding } =
             select(self.selection, &self.sets, &self.roots, &self.overlaps, &self.names, facts, &archive);
-        // `select` returns a finding if rule sets competed, none matched, or a limit was reached. Each of these rules
-        // out a single clear match.
+        // `select` returns a finding if rule sets competed, none matched, or a limit was reached. In each of these
+        // cases, there is no single clear match.
         let is_only_match = self.selection != RuleSelection::Named && finding.is_none() && other_products.is_empty();
         findings.extend(finding);
 
@@ -322,12 +324,11 @@ fn apply_policy(
     };
     // A policy normally replaces the severity of the check. For an absolute path, which nearly all programs extract
     // safely, it can only lower the severity.
-    let severity = match topic {
-        FindingTopic::AbsolutePath => {
-            set.severity(code, Some(check_severity), RuleSeverity::Lowers(overrides.severity))
-        }
-        _ => set.severity(code, overrides.severity.or(Some(check_severity)), RuleSeverity::Lowers(None)),
+    let (severity, at_most) = match topic {
+        FindingTopic::AbsolutePath => (check_severity, overrides.severity),
+        _ => (overrides.severity.unwrap_or(check_severity), None),
     };
+    let severity = set.severity(code, Some(severity), RuleSeverity::Lowers(at_most));
     let rule = key.map(|key| format!("{}#archive.{key}", set.id()));
     // The `why` and `fix` of a policy describe offending members, so they do not fit a finding about a reached limit.
     let overrides = if is_limit { FindingOverrides::default() } else { overrides };

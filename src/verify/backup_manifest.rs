@@ -56,7 +56,7 @@ impl BackupManifest {
         &self.present_parts
     }
 
-    /// Whether `part` is this archive, or another archive in its directory.
+    /// Whether the directory has an archive for `part`. This archive counts too.
     fn is_present(&self, part: &BackupPart) -> bool {
         self.present_parts.iter().chain([&self.part]).any(|known| known.stem() == part.stem())
     }

@@ -18,7 +18,7 @@ pub enum Verdict {
     Pass,
     /// The archive is damaged, has been tampered with, is truncated, or breaks a rule.
     Fail,
-    /// The archive could not be checked completely, because a key or a rule set is missing or a format is unsupported.
+    /// The archive could not be checked completely, for example because a key is missing or a limit was reached.
     Inconclusive,
 }
 
@@ -65,8 +65,8 @@ pub struct Outcome {
     /// archives with the same value contain the same files.
     ///
     /// For each member in order, it covers the kind, path, size and link target, each followed by NUL, then `name=hex`
-    /// for each digest of the member, then a newline. It does not cover mode, owner or time. It is `None` if a sparse
-    /// member could not be hashed because of the size of its holes.
+    /// for each digest of the member, then a newline. It does not cover mode, owner or time. It is `None` if no digest
+    /// was requested, or if a sparse member could not be hashed because of the size of its holes.
     pub content: Option<[u8; 32]>,
     /// The layers of the archive, from the outermost one to the tar.
     pub layers: Vec<Layer>,

@@ -17,7 +17,7 @@ pub(super) enum IdentifierKind {
     Rule,
 }
 
-/// The quantity that a table with `min` and `max` limits.
+/// The kind of quantity to which the keys `min` and `max` of a table apply.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Quantity {
     /// The number of matching members. The minimum defaults to 1, and `max = 0` is rejected.

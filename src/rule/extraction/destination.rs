@@ -22,7 +22,7 @@ pub(super) enum Route {
 
 /// The places where a member may be written.
 struct Destination {
-    /// The result for an extractor that replaces an earlier link with the member's own path.
+    /// The result for an extractor that replaces a link if one already exists at the member's path.
     created: Resolution,
     /// The result for an extractor that keeps such a link and writes to its target. `None` if there is no such link.
     redirected: Option<Resolution>,
@@ -105,7 +105,8 @@ impl ExtractionCheck {
         }
     }
 
-    /// Returns whether the directory exists into which a link leads the file at `path`. Extractors create missing
+    /// The file at `path` is written through a link. Returns whether the directory that the link leads to exists.
+    /// Extractors create missing
     /// parents of a member, but not the missing target of a link. For `link/a` with `link -> data`, an earlier member
     /// must therefore have created `data`.
     ///

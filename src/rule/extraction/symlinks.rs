@@ -253,8 +253,8 @@ impl SymlinkTable {
         self.links.contains_key(&self.hash(parent_hash, name))
     }
 
-    /// Changes `place` to `path`, and returns true if `path` is free of links. Otherwise, `place` ends just before the
-    /// first component that may be a link. `path` must not contain `..`.
+    /// If `path` is free of links, sets `place` to `path` and returns true. Otherwise, sets `place` to the part before
+    /// the first component that may be a link, and returns false. `path` must not contain `..`.
     ///
     /// This is cheaper than building a new place, because the hashes of the common prefix are reused.
     pub(super) fn move_without_links(&self, place: &mut ExtractedPath, path: &[u8]) -> bool {

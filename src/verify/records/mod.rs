@@ -95,7 +95,7 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
     })
 }
 
-/// Tells from the name of `path` which archive that sidecar file describes.
+/// Returns the archive that the sidecar file at `path` describes, going only by its name.
 ///
 /// Returns `None` if the name is not that of a receipt, checksum file or signature, and `Some(None)` for a list that
 /// covers all archives in its directory.
@@ -104,8 +104,8 @@ pub fn described_archive(path: &Path) -> Option<Option<PathBuf>> {
     Some((!archive.is_empty()).then(|| path.with_file_name(archive)))
 }
 
-/// Whether `path` is named like a receipt, checksum file or signature. `NAME.asc` is only a signature if `NAME`
-/// exists. Otherwise it is an archive in ASCII armor.
+/// Whether `path` is named like a receipt, checksum file or signature. `NAME.sig` and `NAME.asc` are only
+/// signatures if `NAME` exists. `NAME.asc` alone is an archive in ASCII armor.
 pub(crate) fn is_record(path: &ArchivePath) -> bool {
     path.file_name().and_then(classify_name).is_some_and(|(kind, archive)| {
         kind != RecordKind::Signatures || path.with_file_name(archive).is_some_and(|archive| archive.exists())
@@ -139,7 +139,7 @@ pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
     Receipt::parse(&json).ok()
 }
 
-/// Returns the copy of the first bytes of an encrypted archive in its receipt. See [`Receipt::encryption_header`].
+/// Returns the first bytes of an encrypted archive, as recorded in its receipt. See [`Receipt::encryption_header`].
 pub fn recorded_start(archive: &ArchivePath) -> Option<Vec<u8>> {
     BASE64_STANDARD.decode(sidecar_receipt(archive)?.encryption_header?).ok()
 }

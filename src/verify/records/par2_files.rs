@@ -14,7 +14,8 @@ use veritar_io::ArchivePath;
 
 use super::names::par2_base;
 
-/// A directory in a store is listed again after this time, because only a request could tell whether it has changed.
+/// How long the listing of a directory in an object store is cached. Such a directory has no modification time that
+/// would show a change.
 const MAX_AGE: Duration = Duration::from_mins(1);
 
 /// The maximum number of cached directories. The search for the PAR2 files of one archive visits up to four.
@@ -26,7 +27,8 @@ pub(crate) struct Par2Files {
     names: Vec<String>,
     /// The names of the PAR2 files, by the base name that they share.
     pub(crate) groups: BTreeMap<String, Vec<String>>,
-    /// The base names of the groups that cover a file with a given property. It is built when it is first needed.
+    /// Maps a property of a file, such as its size, to the base names of the groups that cover such a file.
+    /// It is built when it is first needed.
     pub(crate) index: OnceLock<HashMap<CoveredProperty, Vec<String>>>,
 }
 

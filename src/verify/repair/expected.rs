@@ -80,13 +80,15 @@ impl ExpectedMembers {
         }
 
         read_jsonl(listing, |entry, digests| {
-            let expected = Expected {
-                digest: digests.sha256.map(|digest| (ChecksumAlgorithm::Sha256, digest.to_vec())),
-                link: entry.link.to_vec(),
-                mtime: Some(entry.mtime.seconds),
-                list_condition: Condition::Proved,
+            let path = normalized(entry.path).into_owned();
+            // A listing without digests must not erase a digest from an earlier list.
+            let (digest, list_condition) = match (digests.sha256, self.0.remove(&path)) {
+                (Some(digest), _) => (Some((ChecksumAlgorithm::Sha256, digest.to_vec())), Condition::Proved),
+                (None, Some(earlier)) => (earlier.digest, earlier.list_condition),
+                (None, None) => (None, Condition::Proved),
             };
-            self.0.insert(normalized(entry.path).into_owned(), expected);
+            let mtime = Some(entry.mtime.seconds);
+            self.0.insert(path, Expected { digest, link: entry.link.to_vec(), mtime, list_condition });
             ControlFlow::Continue(())
         })
     }
