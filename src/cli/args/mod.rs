@@ -22,6 +22,7 @@ use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum};
 
+use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
 use values::{CharsetChoice, charset};
 
@@ -188,7 +189,16 @@ pub(crate) enum FailOn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ReportFormat {
     Text,
+    /// One JSON document
     Json,
+    /// The same document on one line
+    Jsonl,
+}
+
+impl ReportFormat {
+    pub(crate) fn json_layout(self) -> JsonLayout {
+        if self == Self::Jsonl { JsonLayout::OneLine } else { JsonLayout::Indented }
+    }
 }
 
 /// Formats of verdicts on archives and clusters.

@@ -1,9 +1,10 @@
 //! Parses the values of options, such as sizes, digests, dates and durations.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use veritar_audit::Partition;
-use veritar_core::{Charset, DURATION_HELP, parse_duration};
+use veritar_core::{Charset, DURATION_HELP, counted, human_duration, parse_duration};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms, Percent};
 
 use crate::cli::terminal::exit::CliError;
@@ -88,6 +89,32 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     Ok(duration)
 }
 
+/// Returns a parser for a duration of whole seconds within `range`. A number without a unit means seconds.
+pub(crate) fn seconds(range: RangeInclusive<u32>) -> impl Fn(&str) -> Result<u32, String> + Clone {
+    move |text| {
+        let (min, max) = (*range.start(), *range.end());
+        let longest = human_duration(max.into());
+        match parse_seconds(text) {
+            Some(seconds) if range.contains(&seconds) => Ok(seconds),
+            Some(_) => Err(format!("the duration must be between {} and {longest}", counted(min, "second"))),
+            None => Err("give a duration such as 90s, 15m, 2h or 7d; a number without a unit means seconds".to_owned()),
+        }
+    }
+}
+
+/// Parses a duration, which may be zero, and rounds it up to whole seconds.
+fn parse_seconds(text: &str) -> Option<u32> {
+    if let Ok(seconds) = text.parse() {
+        return Some(seconds);
+    }
+    let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w'])?;
+    if number == "0" {
+        return Some(0);
+    }
+    let milliseconds = parse_duration(text)?.as_millis();
+    milliseconds.div_ceil(1000).try_into().ok()
+}
+
 /// The length of a date such as 2026-03-01. Anything longer is a time, and needs a time zone.
 const DATE_CHARACTERS: usize = 10;
 
@@ -113,4 +140,22 @@ pub(crate) fn parse_partition(typed: &str) -> Result<Partition, String> {
         return value.parse().map_err(|error| format!("{PARTITION_VARIABLE} is {value:?}; {error}"));
     }
     typed.parse()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seconds_have_optional_units() {
+        let parse = seconds(0..=86_400);
+        for (text, expected) in
+            [("0", 0), ("0s", 0), ("90", 90), ("90s", 90), ("1.5m", 90), ("2h", 7200), ("1d", 86_400)]
+        {
+            assert_eq!(parse(text), Ok(expected), "{text}");
+        }
+        for text in ["", "1.5", "2d", "86401", "-1", "h", "10 minutes"] {
+            assert!(parse(text).is_err(), "{text}");
+        }
+    }
 }

@@ -140,8 +140,8 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
             let mut out = output::standard();
             write_diff(&mut out, sides).and_then(|()| out.flush())
         }
-        ReportFormat::Json => {
-            let mut out = output::buffered();
+        ReportFormat::Json | ReportFormat::Jsonl => {
+            let mut out = output::json(args.format.json_layout());
             write_diff_document(&mut out, sides).and_then(|()| out.flush())
         }
     };

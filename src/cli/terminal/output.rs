@@ -12,6 +12,7 @@ use veritar_report::{TextOutput, TextWriter};
 use veritar_rule::RuleErrors;
 
 use super::closed_stdout;
+use super::json_layout::{JsonLayout, JsonOutput};
 use super::shown_bar::without_bar;
 
 const ERROR: Style = AnsiColor::Red.on_default().bold();
@@ -65,6 +66,11 @@ pub(crate) fn text() -> impl TextWriter {
 /// Returns buffered standard output for documents such as JSON, which are written unchanged.
 pub(crate) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
     BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
+}
+
+/// Returns buffered standard output for a JSON document.
+pub(crate) fn json(layout: JsonLayout) -> impl Write {
+    JsonOutput::new(buffered(), layout)
 }
 
 /// Returns unbuffered standard output for binary data.

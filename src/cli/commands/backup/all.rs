@@ -129,7 +129,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     let written = match args.format {
         ReportFormat::Text if args.quiet && exit == Exit::Pass => new_warnings(&results),
         ReportFormat::Text => write_all(&mut output::standard(), &end.text),
-        ReportFormat::Json => write_all(&mut output::buffered(), &end.json),
+        ReportFormat::Json | ReportFormat::Jsonl => write_all(&mut output::json(args.format.json_layout()), &end.json),
     };
     if let Err(error) = written {
         CliError::output(&error).print();

@@ -12,6 +12,7 @@ use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 use super::args::CommonArgs;
 use super::parse_command;
 use crate::cli::args::secrets;
+use crate::cli::args::values;
 use crate::cli::terminal::exit::CliError;
 
 #[derive(Debug, ClapArgs)]
@@ -29,7 +30,7 @@ pub(super) struct CommandArgs {
     #[arg(long, value_name = "FILE", help_heading = "Secrets")]
     stdin_file: Option<PathBuf>,
     /// Timeout without output from the command
-    #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,

@@ -9,6 +9,7 @@ use veritar_core::escaped_path;
 
 use super::args::CommonArgs;
 use super::docker_client;
+use crate::cli::args::values;
 use crate::cli::args::{files, secrets};
 use crate::cli::terminal::exit::CliError;
 
@@ -53,7 +54,7 @@ pub(super) struct DtrArgs {
     #[arg(long)]
     ignore_scan_data: bool,
     /// Timeout without output from DTR
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "600", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,

@@ -7,6 +7,7 @@ use veritar_backup::{Msr, MsrOptions, Product};
 
 use super::args::CommonArgs;
 use super::kubernetes::ClusterArgs;
+use crate::cli::args::values;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct MsrArgs {
@@ -20,7 +21,7 @@ pub(super) struct MsrArgs {
     #[arg(long, value_name = "NAME")]
     claim: Option<String>,
     /// Timeout without output from MSR
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "600", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     stall_timeout: u32,
     #[command(flatten)]
     cluster: ClusterArgs,

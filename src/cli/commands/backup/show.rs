@@ -23,8 +23,8 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
             _ => new_warnings(&mut output::standard(), result),
         },
         ReportFormat::Text => result_text(&mut output::text(), result, common.verbose),
-        ReportFormat::Json => {
-            let mut out = output::buffered();
+        ReportFormat::Json | ReportFormat::Jsonl => {
+            let mut out = output::json(common.format.json_layout());
             out.write_all(&result.receipt.to_json()).and_then(|()| out.flush())
         }
     };
@@ -156,7 +156,7 @@ pub(super) fn outline(steps: &[PlannedStep]) -> Result<(), CliError> {
 pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: ReportFormat) -> Result<(), CliError> {
     let written = match format {
         ReportFormat::Text => preview_text(&mut output::standard(), preview, options),
-        ReportFormat::Json => preview_json(&mut output::buffered(), preview),
+        ReportFormat::Json | ReportFormat::Jsonl => preview_json(&mut output::json(format.json_layout()), preview),
     };
     written.map_err(|error| CliError::output(&error))
 }

@@ -10,6 +10,7 @@ use veritar_core::Secret;
 
 use super::args::CommonArgs;
 use super::{docker_client, parse_command};
+use crate::cli::args::values;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -28,10 +29,10 @@ pub(super) struct SwarmArgs {
     #[arg(long, value_name = "COMMAND", default_value = "systemctl start docker")]
     start_command: String,
     /// Timeout for each of these commands without output, and for the engine to answer after its start
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "120", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "120", value_parser = values::seconds(1..=86400))]
     stall_timeout: u32,
     /// Longest time for which the engine can be stopped. After that it is started, and the backup fails
-    #[arg(long, value_name = "SECONDS", default_value = "300", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
     max_downtime: u32,
     /// Stop the engine even if the swarm loses its quorum
     #[arg(long)]

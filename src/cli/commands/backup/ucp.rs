@@ -10,6 +10,7 @@ use veritar_core::Secret;
 
 use super::args::CommonArgs;
 use super::docker_client;
+use crate::cli::args::values;
 use crate::cli::terminal::exit::CliError;
 
 #[derive(Debug, ClapArgs)]
@@ -40,7 +41,7 @@ pub(super) struct UcpArgs {
     #[arg(long, help_heading = "Compression and encryption", conflicts_with_all = ["recipient", "unencrypted"])]
     encrypt_by_product: bool,
     /// Timeout without output from UCP
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "600", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,

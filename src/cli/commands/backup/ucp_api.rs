@@ -9,6 +9,7 @@ use veritar_backup::{Product, TrustedCas, UcpApi, UcpApiOptions, UcpApiTiming};
 use veritar_core::{Secret, escaped_path};
 
 use super::args::CommonArgs;
+use crate::cli::args::values;
 use crate::cli::args::{files, options, secrets};
 use crate::cli::terminal::exit::CliError;
 
@@ -46,13 +47,13 @@ pub(super) struct UcpApiArgs {
     #[arg(long)]
     include_logs: bool,
     /// How long to wait for another backup that is running [default: fail at once]
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=604_800))]
+    #[arg(long, value_name = "DURATION", value_parser = values::seconds(1..=604_800))]
     wait: Option<u32>,
     /// Timeout for the whole backup
-    #[arg(long, value_name = "SECONDS", default_value = "14400", value_parser = clap::value_parser!(u32).range(1..=604_800))]
+    #[arg(long, value_name = "DURATION", default_value = "14400", value_parser = values::seconds(1..=604_800))]
     timeout: u32,
     /// How long to retry when UCP does not respond during the backup
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "300", value_parser = clap::value_parser!(u32).range(1..=86400))]
+    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,

@@ -116,7 +116,9 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
     let finished = Finished { args, damage, notes, ending };
     let shown = match args.format {
         ReportFormat::Text => show::write(&mut output::text(), &finished),
-        ReportFormat::Json => json::write(&mut output::buffered(), &finished),
+        ReportFormat::Json | ReportFormat::Jsonl => {
+            json::write(&mut output::json(args.format.json_layout()), &finished)
+        }
     };
     shown.map_err(|error| CliError::output(&error))?;
     Ok(finished.exit())
