@@ -20,3 +20,7 @@ mod secrets_in_urls;
 mod terminal;
 mod trust;
 mod unlock_swarm;
+mod audit_options;
+mod backup_options;
+mod reading_options;
+mod rules_drafts;

@@ -1,0 +1,1 @@
+//! The options and the text of `audit` and the commands that build on it.

@@ -1,0 +1,1 @@
+//! The options and the text of `backup`, `prune`, `series` and `status`.

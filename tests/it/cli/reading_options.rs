@@ -1,0 +1,1 @@
+//! The options and the text of `list`, `cat`, `find`, `diff` and `repair`.

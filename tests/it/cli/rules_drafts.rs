@@ -1,0 +1,1 @@
+//! Drafts of `rules init` accept later backups of the same application.
