@@ -1,16 +1,20 @@
 #!/usr/bin/env python3
 """Checks that scripts, timers, rule files and stored results that worked with a released version still work.
 
-`commits` lists the released versions. Each is built and compared with today's program:
+Usage: check.py [COMMIT...]
 
-- option: every command, option and listed value still exists
+The file `commits` lists the released versions. Each of them, or each COMMIT, is built and compared with today's
+program:
+
+- option: every command, option and listed value is still accepted
 - corpus: each archive has the same exit code, also with the rule files of that version
 - field: JSON has the same fields, with values of the same types
-- schema: documents that were valid still are
+- schema: documents that were valid are still valid
 - script: each function in `scripts.sh` has the same exit code, and prints JSON with the same fields
-- test: the version's own tests pass with today's program
+- test: the version's own tests pass with today's program, apart from the wording of messages (see `wording.rs`)
 
-Each difference is a line. Those in `intended` are accepted; any other fails the check, and so does a line there that is not needed any more.
+Each difference is printed as one line. The check fails if a difference is not listed in the file `intended`, or if
+that file lists a difference that no longer exists.
 """
 
 import collections
@@ -19,58 +23,83 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 
+# Importing a module must not leave a cache in the repository.
+sys.dont_write_bytecode = True
+import wording
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TARGET = ROOT / "target"
 TODAY = TARGET / "debug/veritar"
-CARGO = ["--locked", "--features", "object-store", "--target-dir", TARGET]
-# Modules of released tests that are not run: `schema` compares the program with the library of the same version, and the others are about texts.
+CARGO = ["--locked", "--features", "object-store"]
+# These modules of the released tests are not run. `schema` compares the program with the library of the same version,
+# and the others only check text.
 NOT_RUN = {"docs", "html", "schema"}
-# Settings of the developer must not change the results.
+# Many tests spend their time waiting for other programs.
+TEST_THREADS = 3 * os.cpu_count()
+# The developer's own settings must not change the results.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("VERITAR_", "AWS_"))}
 ENVIRONMENT["XDG_CONFIG_HOME"] = "/nonexistent"
 
 
 def build(commit):
-    """A folder with the sources, the program and the tests of a released version."""
-    folder = TARGET / "released" / commit
-    source = folder / "source"
-    if not (folder / "tests").exists():
-        source.mkdir(parents=True, exist_ok=True)
-        # In a container, the repository may belong to another user.
-        git = ["git", "-c", f"safe.directory={ROOT}", "-c", "tar.umask=022", "archive", commit]
-        archive = subprocess.run(git, cwd=ROOT, stdout=subprocess.PIPE, check=True)
-        subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
-        # With a wrapper of its own, the version's crate gets other file names than today's, and both share the dependencies.
-        wrapper = folder / "rustc"
-        wrapper.write_text('#!/bin/sh\nexec "$@"\n')
-        wrapper.chmod(0o755)
-        environment = {**os.environ, "RUSTC_WORKSPACE_WRAPPER": str(wrapper), "CARGO_PROFILE_DEV_DEBUG": "none", "CARGO_INCREMENTAL": "0"}
-        command = ["cargo", "test", "--no-run", "--test", "it", "--message-format", "json-render-diagnostics", *CARGO]
-        # Today's profile, because dependencies are only shared if they are built alike.
-        command += ["--config", ROOT / "Cargo.toml"]
-        done = subprocess.run(command, cwd=source, env=environment, stdout=subprocess.PIPE, check=True)
-        messages = map(json.loads, done.stdout.splitlines())
-        built = {message["target"]["name"]: message["executable"] for message in messages if message.get("executable")}
-        for name, copy in ("veritar", "veritar"), ("it", "tests"):
-            shutil.copy(built[name], folder / copy)
-    return folder
+    """Builds a released version, and returns the directory with its source, its program and its patched tests."""
+    directory = TARGET / "released" / commit
+    source, stamp = directory / "source", directory / "patch-version"
+    if stamp.exists() and stamp.read_text() == wording.version():
+        return directory
+
+    stamp.unlink(missing_ok=True)
+    extract(commit, source)
+    wording.patch(source / "tests/it")
+
+    # The wrapper makes the tests start today's program. Because each version has its own wrapper, Cargo also gives its
+    # crate different file names, while all versions share the dependencies.
+    wrapper = directory / "rustc"
+    wrapper.write_text(f'#!/bin/sh\nCARGO_BIN_EXE_veritar={shlex.quote(str(TODAY))} exec "$@"\n')
+    wrapper.chmod(0o755)
+    variables = {"RUSTC_WORKSPACE_WRAPPER": str(wrapper), "CARGO_PROFILE_DEV_DEBUG": "none", "CARGO_INCREMENTAL": "0"}
+    environment = {**os.environ, **variables, "CARGO_BUILD_BUILD_DIR": str(TARGET)}
+
+    command = ["cargo", "test", "--no-run", "--test", "it", "--message-format", "json-render-diagnostics", *CARGO]
+    # Only intermediate files go to today's target directory, so the old program does not replace today's.
+    command += ["--target-dir", directory / "target"]
+    # Use today's profile, because Cargo only shares dependencies that are built with the same settings.
+    command += ["--config", ROOT / "Cargo.toml"]
+    done = subprocess.run(command, cwd=source, env=environment, stdout=subprocess.PIPE, check=True)
+
+    messages = map(json.loads, done.stdout.splitlines())
+    built = {message["target"]["name"]: message["executable"] for message in messages if message.get("executable")}
+    for name, copy in ("veritar", "veritar"), ("it", "tests"):
+        shutil.copy(built[name], directory / copy)
+    stamp.write_text(wording.version())
+    return directory
+
+
+def extract(commit, source):
+    """Extracts the files of a commit. They keep the commit's time, so Cargo only rebuilds what is patched."""
+    source.mkdir(parents=True, exist_ok=True)
+    # In a container, the repository may belong to another user.
+    git = ["git", "-c", f"safe.directory={ROOT}", "-c", "tar.umask=022", "archive", commit]
+    archive = subprocess.run(git, cwd=ROOT, stdout=subprocess.PIPE, check=True)
+    subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
 
 
 def run(program, *arguments, **options):
-    """The exit code and the standard output."""
+    """Runs a program, and returns its exit code and standard output."""
     options = {"env": ENVIRONMENT, "stdin": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, **options}
     done = subprocess.run([program, *arguments], stdout=subprocess.PIPE, **options)
     return done.returncode, done.stdout.decode(errors="replace")
 
 
 def options(program):
-    """Commands, options and values, as the completions for bash list them."""
+    """Returns the commands, options and values in the completions for bash, such as `veritar list --format csv`."""
     found, command, option = set(), "", ""
     for line in run(program, "completions", "bash")[1].splitlines():
         if match := re.fullmatch(r" {8}(veritar\S*)\)", line):
@@ -78,15 +107,52 @@ def options(program):
         elif match := re.fullmatch(r" {16}(\S+)\)", line):
             option = "" if match[1] == "*" else f" {match[1]}"
         elif match := re.search(r'(?:opts=|compgen -W )"([^"$]*)"', line):
-            # Names of arguments are for people only.
+            # Skip placeholders such as <PATH>, which scripts do not depend on.
             found.update(f"{command}{option} {word}" for word in match[1].split() if word[0] not in "<[")
         elif option and "COMPREPLY=(" in line:
             found.add(f"{command}{option} VALUE")
     return found
 
 
+def refused_options(old, new):
+    """Yields the commands, options and values that today's program refuses. Both arguments come from `options`.
+
+    Completions omit hidden options and aliases, so the program is asked about everything that they no longer list.
+    """
+    for line in sorted(old - new):
+        parent, _, word = line.rpartition(" ")
+        is_option = word.startswith("-")
+        if is_option and listed_values(old, line):
+            is_accepted = accepts(f"{line} VALUE")
+        elif not is_option and listed_values(new, parent) - {"VALUE"}:
+            # Some values, such as the names of rule sets, are only checked when the command runs. If any value gets
+            # past the parser, the completions are the only evidence.
+            is_accepted = accepts(line) and not accepts(f"{parent} no-such-value")
+        else:
+            is_accepted = accepts(line)
+        if not is_accepted:
+            yield line
+
+
+def listed_values(completions, parent):
+    """Returns the values or subcommands that the completions list after a command or an option."""
+    pairs = (line.rpartition(" ") for line in completions)
+    return {word for before, _, word in pairs if before == parent and not word.startswith("-")}
+
+
+def accepts(line):
+    """Returns whether today's program can parse a line from `options`. The command itself is not run."""
+    # With `=`, a flag refuses the value instead of leaving it to a positional argument.
+    arguments = re.sub(r"( -\S+) ", r"\1=", line).split()[1:]
+    if "help" not in arguments:
+        arguments.append("--help")
+    code, output = run(TODAY, *arguments, stderr=subprocess.STDOUT)
+    # An option that complains about the placeholder exists and takes a value.
+    return code == 0 or "invalid value 'VALUE'" in output
+
+
 def documents(text):
-    """The JSON documents in an output: one, or one a line."""
+    """Parses an output as one JSON document or as JSON Lines. Returns no documents if it is neither."""
     for texts in [text], text.splitlines():
         try:
             return [json.loads(text) for text in texts]
@@ -96,7 +162,10 @@ def documents(text):
 
 
 def types_in(documents):
-    """The types of each field: {".archives[].made": {"string", "null"}}. In some objects, a field may also be "absent"."""
+    """Returns the types of each field, such as {".archives[].made": {"string", "null"}}.
+
+    A field that some objects lack also has the type "absent".
+    """
     names = {bool: "boolean", int: "number", float: "number", str: "string", list: "array", dict: "object", type(None): "null"}
     types, parents = collections.defaultdict(collections.Counter), {}
 
@@ -117,7 +186,7 @@ def types_in(documents):
 
 
 def types_allowed(schema):
-    """The types that a JSON Schema allows for each field, in the same form. Listed values count as types."""
+    """Returns the types that a JSON Schema allows for each field, like `types_in`. Each listed value is a type."""
     types = collections.defaultdict(set)
 
     def add(part, path, within):
@@ -144,38 +213,38 @@ def types_allowed(schema):
 
 
 def changed_fields(old, new):
-    """What a program that reads the old documents does not expect in new ones."""
+    """Yields the changes that would surprise a program that was written for the old documents."""
     gone = ()
     for path, kinds in old.items():
         now, values = new.get(path, {"absent"}), kinds - {"absent", "null"}
-        # Of an object that is gone, the fields are not named.
+        # If an object is gone, its fields are not reported separately.
         if not path.startswith(gone) and (now - kinds or values and not now & values):
             yield f"{path}: {' or '.join(sorted(kinds))}, now {' or '.join(sorted(now))}"
             gone += (f"{path}.", f"{path}[") if now == {"absent"} else ()
 
 
 def refused_fields(old, new):
-    """What a new schema does not allow in documents of the old one."""
+    """Yields everything that the old schema allows and the new schema does not."""
     for path, kinds in {**new, **old}.items():
         if path not in old:
-            # Old documents lack the field if they have the object.
+            # A new field is absent from old documents, which only matters if they have the enclosing object.
             kinds = {"absent"} if path.rpartition(".")[0] in old and path[-1] != "]" else set()
         now = new.get(path, {"absent"})
-        # A listed value is a string.
+        # The type "string" allows every listed string.
         lost = {kind for kind in kinds - now if not ("any" in now or kind[0] == '"' and "string" in now)}
         if lost:
             yield f"{path}: {' or '.join(sorted(lost))} is not allowed any more"
 
 
-def compare_corpus(folder):
-    """Exit codes and fields for each archive of the released corpus."""
-    corpus, rules = folder / "source/corpus", folder / "source/rules"
+def compare_corpus(directory):
+    """Compares the exit codes and JSON fields for each archive of the released corpus."""
+    corpus, rules = directory / "source/corpus", directory / "source/rules"
     secrets = ["--passphrase-file", corpus / "passphrase", "--unlock-key-file", corpus / "unlock-key"]
     differences, outputs = [], collections.defaultdict(lambda: ([], []))
 
     def compare(archive, command, format, *more):
         arguments = [command, archive, "--format", format, *secrets, *more]
-        (old_code, old), (code, new) = (run(program, *arguments, cwd=rules) for program in (folder / "veritar", TODAY))
+        (old_code, old), (code, new) = (run(program, *arguments, cwd=rules) for program in (directory / "veritar", TODAY))
         if code != old_code:
             name = " ".join([command, *more])
             differences.append(f"corpus {archive.relative_to(corpus)}: {name}: exit code {old_code}, now {code}")
@@ -187,7 +256,7 @@ def compare_corpus(folder):
         report, = compare(archive, "verify", "json")
         compare(archive, "verify", "json", "--rules", "none")
         compare(archive, "list", "jsonl")
-        # The rule files of that version, as somebody may have copied them.
+        # Users may have copied the rule files of that version.
         for applied in report["archives"][0]["rules"]:
             compare(archive, "verify", "json", "--rules", f"{applied['id']}.toml")
 
@@ -198,8 +267,8 @@ def compare_corpus(folder):
     return differences
 
 
-def compare_scripts(folder):
-    """The functions in `scripts.sh`."""
+def compare_scripts(directory):
+    """Compares the exit codes and JSON fields of the functions in `scripts.sh`."""
     names = re.findall(r"^([a-z]\w*)\(\)", (HERE / "scripts.sh").read_text(), re.MULTILINE)
 
     def run_as(program, source, name):
@@ -208,13 +277,13 @@ def compare_scripts(folder):
             programs.mkdir()
             home.mkdir()
             (programs / "veritar").symlink_to(program)
-            (programs / "released").symlink_to(folder / "veritar")
+            (programs / "released").symlink_to(directory / "veritar")
             variables = {"PATH": f"{programs}:{ENVIRONMENT['PATH']}", "HOME": home, "packaging": source / "packaging"}
-            environment = {**ENVIRONMENT, **variables, "corpus": folder / "source/corpus"}
+            environment = {**ENVIRONMENT, **variables, "corpus": directory / "source/corpus"}
             return run("bash", "-c", f". {HERE}/scripts.sh; {name}", cwd=home, env=environment)
 
     def compare(name):
-        old_code, old = run_as(folder / "veritar", folder / "source", name)
+        old_code, old = run_as(directory / "veritar", directory / "source", name)
         code, new = run_as(TODAY, ROOT, name)
         changes = [f"exit code {old_code}, now {code}"] if code != old_code else []
         changes += changed_fields(types_in(documents(old)), types_in(documents(new)))
@@ -224,43 +293,57 @@ def compare_scripts(folder):
         return [difference for differences in pool.map(compare, names) for difference in differences]
 
 
-def failed_tests(folder):
-    """The version's tests that fail with today's program, which is where they look for theirs, and the lines at which they do."""
+def failed_tests(directory):
+    """Runs the version's tests with today's program, and returns each failed test with the line at which it fails."""
+    failures_log, forgiven_log = directory / "failures.log", directory / "forgiven.log"
+    forgiven_log.write_text("")
     environment = {name: value for name, value in os.environ.items() if name != "VERITAR_NIGHTLY"}
+    environment["RELEASED_FORGIVEN_LOG"] = str(forgiven_log)
+
     modules = []
-    for module in (folder / "source/tests/it").iterdir():
+    for module in (directory / "source/tests/it").iterdir():
         texts = [path.read_text() for path in (module.rglob("*.rs") if module.is_dir() else [module]) if path.suffix == ".rs"]
-        # Others test the library alone.
+        # Modules that never start the program only test the old library.
         if module.stem not in NOT_RUN and re.search(r"CARGO_BIN_EXE|\bcli::|\blaunch::", "".join(texts)):
             modules.append(f"{module.stem}::")
 
     def failures(*arguments):
-        output = run(folder / "tests", *arguments, cwd=folder / "source", env=environment)[1]
+        output = run(directory / "tests", *arguments, cwd=directory / "source", env=environment)[1]
+        # The last run overwrites the log, so it has the output of exactly those tests that are reported.
+        _, has_failures, details = output.partition("\nfailures:\n")
+        failures_log.write_text(details if has_failures else "")
         summary = re.search(r"^test result: .*", output, re.MULTILINE)
         if not summary or " 0 passed; 0 failed" in summary[0]:
-            sys.exit(f"{output}\nthe tests of {folder.name} did not run to their end")
-        print(folder.name, summary[0], flush=True)
+            sys.exit(f"{output}\nthe tests of {directory.name} did not run to their end")
+        print(directory.name, summary[0], flush=True)
         places = dict(re.findall(r"^---- (\S+) stdout ----\n(?:(?!---- ).*\n)*?.* panicked at (\S+):\d+:$", output, re.MULTILINE))
         listed = re.findall(r"^    (\S+)$", output.rpartition("\nfailures:\n")[2], re.MULTILINE) if "FAILED" in summary[0] else []
         return {name: places.get(name, "") for name in listed}
 
     # In versions that group their tests by crate, the modules of NOT_RUN are one level deeper.
     skipped = [word for name in sorted(NOT_RUN) for word in ("--skip", f"::{name}::")]
-    failed = failures(*modules, *skipped)
-    # Again, because some wait for other programs, and fail if the machine is busy.
-    return [f"test {name}: {line}" for name, line in failures("--exact", "--test-threads", "1", *failed).items()] if failed else []
+    failed = failures(*modules, *skipped, "--test-threads", str(TEST_THREADS))
+    if failed:
+        # Repeat the failed tests one at a time, because some have time limits that a busy machine exceeds.
+        failed = failures("--exact", "--test-threads", "1", *failed)
+    if failed:
+        print(f"{directory.name} the output of the failed tests is in {failures_log}")
+
+    forgiven = {line.split()[0] for line in forgiven_log.read_text().split("\n") if line}
+    print(f"{directory.name} {len(forgiven)} assertions about wording were forgiven; see {forgiven_log}", flush=True)
+    return [f"test {name}: {line}" for name, line in failed.items()]
 
 
-def compare(folder):
-    """All differences between a released version and today's program."""
-    known = options(folder / "veritar")
-    yield from (f"option {words}" for words in sorted(known - options(TODAY)))
+def compare(directory):
+    """Yields all differences between a released version and today's program."""
+    known = options(directory / "veritar")
+    yield from (f"option {words}" for words in refused_options(known, options(TODAY)))
     for name in sorted(words.split()[2] for words in known if re.fullmatch("veritar schema [a-z]+", words)):
-        old, new = (json.loads(run(program, "schema", name)[1]) for program in (folder / "veritar", TODAY))
+        old, new = (json.loads(run(program, "schema", name)[1]) for program in (directory / "veritar", TODAY))
         yield from (f"schema {name} {change}" for change in refused_fields(types_allowed(old), types_allowed(new)))
-    yield from compare_corpus(folder)
-    yield from compare_scripts(folder)
-    yield from failed_tests(folder)
+    yield from compare_corpus(directory)
+    yield from compare_scripts(directory)
+    yield from failed_tests(directory)
 
 
 def lines(name):
@@ -269,11 +352,16 @@ def lines(name):
 
 
 def main():
-    folders = [build(commit) for commit in lines("commits")]
-    # Last, because all are built at the same place, where the released tests start the program.
-    subprocess.run(["cargo", "build", *CARGO], cwd=ROOT, check=True)
-    found = [f"{folder.name} {difference}" for folder in folders for difference in compare(folder)]
-    intended = lines("intended")
+    released = lines("commits")
+    commits = sys.argv[1:] or released
+    if not set(commits) <= set(released):
+        sys.exit(f"Usage: check.py [COMMIT...]\nThe released commits are {', '.join(released)}.")
+
+    directories = [build(commit) for commit in commits]
+    subprocess.run(["cargo", "build", *CARGO, "--target-dir", TARGET], cwd=ROOT, check=True)
+    found = [f"{directory.name} {difference}" for directory in directories for difference in compare(directory)]
+    unchecked = set(released) - set(commits)
+    intended = [line for line in lines("intended") if line.split()[0] not in unchecked]
     problems = {
         "These worked with a released version": [difference for difference in found if difference not in intended],
         "These lines in tests/released/intended are not needed": [difference for difference in intended if difference not in found],
