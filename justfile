@@ -60,19 +60,15 @@ record:
     VERITAR_NIGHTLY=1 VERITAR_WRITE_DOCS=1 cargo test --features object-store --test it -- \
         --include-ignored damage_matrix gallery recorded_answers
 
-# write the pages that repeat --help and `explain`, for the book and packages
-pages:
-    cargo test --locked --test tidy _page -- --ignored
-
 # show the book in a browser
-book: pages
+book:
     mdbook serve docs --open
 
 # The program for packages and releases runs on every Linux with glibc 2.17 (2012) or later. zig has the headers for it.
 linux := arch() + "-unknown-linux-gnu"
 
 # build a deb and an rpm package in target/debian and target/generate-rpm, and one with the debug symbols of both
-package: pages
+package:
     #!/usr/bin/env bash
     set -euo pipefail
     command -v cargo-zigbuild > /dev/null || cargo install --locked cargo-zigbuild

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use veritar_core::code::{ALL, OnError};
+use veritar_core::code::{ALL, OnError, Severity};
 use veritar_probe::PROBES;
 use veritar_rule::BUILT_IN_FILES;
 
@@ -252,41 +252,33 @@ fn check_page(name: &str, page: &str) {
     assert!(stored == page, "docs/{name} is outdated; run `VERITAR_WRITE_DOCS=1 cargo test --test tidy`");
 }
 
-/// Writes a page that repeats what the program says. Only packages and the book have it.
-fn write_page(name: &str, page: &str) {
-    std::fs::write(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(name), page).unwrap();
-}
-
 #[test]
-#[ignore = "nightly: writes a page for packages"]
-fn findings_page() {
-    let mut page =
-        String::from("# Findings\n\nEvery code that veritar can report, as `veritar explain CODE` shows it.\n");
+fn findings_page_is_up_to_date() {
+    let mut page = String::from(
+        "# Findings\n\nThis page lists every finding that veritar can report. `veritar explain CODE` shows the same text. \
+         The severity is\nthe default, which rules and `--severity` can change.\n",
+    );
     for code in ALL {
-        let decides = match code.on_error {
-            OnError::Fail => "fails the archive",
-            OnError::Inconclusive => "leaves it undecided",
+        let effect = match code.on_error {
+            OnError::Fail => "the archive fails",
+            OnError::Inconclusive => "the verdict is inconclusive",
         };
-        write!(
-            page,
-            "\n## {}\n\n{}{}.\n\n- Severity: {}; as an error it {decides}.\n- Why: {}.\n- Fix: {}.\n",
-            code.id,
-            code.title[..1].to_uppercase(),
-            &code.title[1..],
-            code.severity.as_str(),
-            code.why,
-            code.fix
-        )
-        .unwrap();
+        let severity = match code.severity {
+            Severity::Error => format!("error, so {effect}"),
+            severity => format!("{severity}. If it is raised to an error, {effect}"),
+        };
+        let title = code.title;
+        write!(page, "\n## {}\n\n- Finding: {title}\n- Severity: {severity}.\n", code.id).unwrap();
+        write!(page, "- Why: {}\n- Fix: {}\n", code.why, code.fix).unwrap();
     }
-    write_page("findings.md", &page);
+    check_page("findings.md", &page);
 }
 
 #[test]
 fn probes_page_is_up_to_date() {
     let mut page = String::from(
-        "# Probes\n\nProbes check the content of members; `probe = \"...\"` in a rule file requests one. This page is written from the catalogue \
-         by\n`VERITAR_WRITE_DOCS=1 cargo test --test tidy`. `veritar explain` lists what they find.\n",
+        "# Probes\n\nA probe checks the content of a member, such as a certificate or a database. To use one, write \
+         `probe = \"NAME\"` in an\n`[[entry]]` of a rule file. [Findings](findings.md) lists the problems that probes report.\n",
     );
     let list = |page: &mut String, title: &str, lines: &[(&str, &str)]| {
         if !lines.is_empty() {

@@ -10,12 +10,17 @@ use super::commands::{
     schema, series, status, unlock_swarm, verify,
 };
 
-/// Verifies backup archives: is this archive whole, authentic and complete enough to restore from?
+const EXAMPLES: &str = "\
+Examples:
+  # Check a backup for damage, then see all options of that command
+  veritar verify --allow-unknown backup.tar.gz
+  veritar verify --help
+
+Exit codes: 0 pass, 1 fail, 2 usage error, 3 inconclusive, 4 I/O error.";
+
+/// Check that a backup is intact, authentic and complete enough to restore from
 #[derive(Debug, Parser)]
-#[command(name = "veritar", version, about, max_term_width = 100, propagate_version = true)]
-#[command(after_help = "Exit codes: 0 pass, 1 fail, 2 usage error, 3 inconclusive, 4 input or output error.\n\
-    A pass proves that the archive is whole, authentic to its passphrase, consistent and complete by its rule set.\n\
-    It does not prove that a restore succeeds on a given machine.")]
+#[command(name = "veritar", version, max_term_width = 100, propagate_version = true, after_help = EXAMPLES)]
 pub(super) struct Args {
     #[command(flatten)]
     pub(super) global: Global,
@@ -25,85 +30,94 @@ pub(super) struct Args {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Verify archives: check every layer and byte, and apply the rules of the product
-    Verify(verify::Verify),
-    /// Check whether a cluster can be restored from its backups: Swarm, UCP, DTR metadata and DTR images together
+    /// Check archives for damage and for missing files
     ///
-    /// Finds the archives in the folders, verifies each, sorts them by cluster, and judges the newest archive of each
-    /// part.
+    /// veritar reads each archive once. It decrypts and decompresses it, checks every checksum and header, and checks
+    /// the dumps and databases inside. If it recognises the product that made the backup, it also checks that all the
+    /// files needed for a restore are there.
+    ///
+    /// A pass does not prove that a restore succeeds on a given machine.
+    Verify(verify::Verify),
+    /// Check whether a cluster can be restored from its backups
+    ///
+    /// veritar verifies the archives in the given directories and sorts them by cluster. It then checks that the newest
+    /// backups of Swarm, UCP, DTR metadata and DTR images fit together, and prints the steps to restore them.
+    ///
+    /// For backups that are not of a Docker cluster, use `veritar verify`.
     Audit(Box<Audit>),
-    /// Print the definition of an audit by several machines: a job of Docker Swarm or Kubernetes
+    /// Print a Swarm or Kubernetes job that runs an audit
+    ///
+    /// The job spreads the archives over several machines, and then merges their results.
     Job(Box<job::Job>),
-    /// List the members, also of a damaged archive
+    /// List the members of an archive, even a damaged one
     List(list::List),
     /// Write one member, or the decrypted tar, to standard output
     Cat(cat::Cat),
-    /// Write a repaired copy of a damaged archive, or salvage its readable files
+    /// Repair a damaged archive, or salvage its readable files
     ///
-    /// The archive itself is never changed. PAR2 files beside it, or a single flipped bit in gzip, give the original.
-    /// Otherwise the new file is an archive of all members that came back, also from after the damage, and
-    /// FILE.members.txt says which are proved. Large archives need space for their unpacked content in TMPDIR.
-    #[command(
-        after_help = "Example: veritar repair backup.tar.gpg --to repaired.tar.gpg --passphrase-file passphrase\n\
-        Exit codes: 0 the result is proved, or there is no damage; 1 members are unproved, damaged or missing;\n\
-        2 usage error; 3 probably repaired, a limit was reached, or a passphrase is missing; 4 input or output error."
-    )]
+    /// veritar writes a new file and never changes the archive itself. It can restore the original exactly from PAR2
+    /// files, or if a single bit of a gzip file has flipped. Otherwise, the new archive contains all members that could
+    /// be read, including those after the damage. FILE.members.txt then lists which members are known to be intact.
+    ///
+    /// TMPDIR needs enough space for the unpacked content of the archive.
     Repair(repair::RepairArgs),
     /// Show what changed between two archives
     ///
-    /// Each can also be a listing by `veritar list --format jsonl --hash sha256`, or a receipt, NAME.manifest.json. The
-    /// exit code is 0 if they are the same, and 1 if they differ.
+    /// Either side can also be a receipt (NAME.manifest.json), or a listing saved with `veritar list --format jsonl
+    /// --hash sha256`.
     Diff(diff::Diff),
-    /// Find the archives that have a member, and when it changed
+    /// Find which archives contain a file, and when it changed
     ///
-    /// The archives are sorted by the date in their names, or else by that of their newest member. The exit code is 1
-    /// if none has it.
+    /// Archives are sorted by the date in their names. If a name has no date, the time of the newest member is used.
     Find(find::FindArgs),
-    /// Show and check rule sets
+    /// List, write and test rules that say what a backup must contain
     Rules(rules::Rules),
-    /// Run a backup, verify it while it is written, and keep it only if it passes
+    /// Make a backup, and keep it only if it passes verification
     Backup(Box<backup::args::Backup>),
-    /// Show when each backup last succeeded, from the receipts beside the archives
+    /// Show when each backup last succeeded
+    ///
+    /// This reads the receipts that `veritar backup` writes next to its archives. It does not read the archives.
     Status(status::StatusArgs),
-    /// Show the series of backups in a folder, and decide about them: after a machine, a name or a passphrase has
-    /// changed
+    /// Show, join or end the series of backups in a directory
+    ///
+    /// A series is the sequence of archives that one backup job writes. Use this command after a machine was replaced
+    /// or renamed, or after its passphrase was changed.
     Series(series::SeriesArgs),
-    /// Delete the archives that no --keep option names, without a backup
+    /// Delete old archives according to the --keep options
+    ///
+    /// This does not run a backup.
     Prune(prune::PruneArgs),
-    /// Restore backups into temporary engines on this machine, and compare what comes back with the archives
+    /// Test a restore in temporary Docker engines on this machine
     ///
-    /// The engines have no network and cannot start containers. Everything is removed at the end. Needs root
-    /// (docs/rehearse.md).
+    /// veritar restores the backups and compares the result with the archives. The engines have no network and cannot
+    /// start containers. Everything is removed afterwards. This command must run as root.
     Rehearse(Box<rehearse::RehearseArgs>),
-    /// Restore a cluster on this machine: runs the steps that `audit` prints, each after a question
+    /// Restore a cluster on this machine, step by step
     ///
-    /// Only on a machine that has nothing to lose: in no Swarm, and without running containers. If it is stopped,
-    /// `veritar restore` continues it. Needs root (docs/restore.md).
+    /// This runs the steps that `veritar audit` prints, and asks for confirmation before each one. The machine must not
+    /// be part of a Swarm or have running containers. After an interruption, run `veritar restore` again to continue.
+    /// This command must run as root.
     Restore(Box<restore::RestoreArgs>),
-    /// Take the autolock off a restored Swarm directory, so that `docker swarm init --force-new-cluster` accepts it
+    /// Remove the autolock from a restored Swarm directory
     ///
-    /// Run it while docker is stopped. It decrypts swarm-node.key, and keeps the locked file as swarm-node.key.locked.
-    /// Until autolock is on again, anyone who can read the directory can read all secrets of the Swarm. docs/restore.md
-    /// has all steps of a restore.
+    /// `docker swarm init --force-new-cluster` does not accept a locked directory. Run this command while Docker is
+    /// stopped. It decrypts swarm-node.key, and keeps the locked file as swarm-node.key.locked.
+    ///
+    /// Until you turn autolock on again, anyone who can read the directory can read all secrets of the Swarm.
     UnlockSwarm(unlock_swarm::UnlockSwarm),
-    /// Explain a finding: what it means, why it matters and what to do
+    /// Explain a finding, and what to do about it
     Explain(explain::Explain),
     /// Show the settings in effect and where they come from
     Config(config::Config),
-    /// Print a JSON Schema
+    /// Print the JSON Schema of a report or of rule files
     Schema(schema::Schema),
-    /// Print a script with which a shell completes commands, options and values
+    /// Print a shell completion script
     ///
-    /// Packages install it. Otherwise, write it to a file that your shell reads:
-    ///
-    ///   bash  ~/.local/share/bash-completion/completions/veritar
-    ///
-    ///   zsh   _veritar, in a folder of your fpath
-    ///
-    ///   fish  ~/.config/fish/completions/veritar.fish
-    #[command(verbatim_doc_comment)]
+    /// The deb and rpm packages install these scripts for you.
     Completions(completions::Completions),
-    /// Show the manual page of a command; into a pipe or file, it is written as roff
+    /// Show or install the manual pages
+    ///
+    /// If the output is not a terminal, the page is written as roff.
     Man(man::Man),
 }
 

@@ -28,6 +28,7 @@ use clap::CommandFactory as _;
 use veritar_io::STORE_WARNINGS;
 
 use args::config::{Config, TypedArgs};
+use args::help::with_command_groups;
 use args::typing_errors;
 use command_line::{Args, Command};
 use commands::{
@@ -59,7 +60,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     output::choose_colour(typed.args.global.color);
     let _ = STORE_WARNINGS.set(output::print_warning);
     let checked = typed.args.command.inputs().check_streams();
-    let result = checked.and_then(|()| with_settings(typed)).and_then(run_command);
+    let result = checked.and_then(|()| with_settings(typed)).and_then(|args| run_command(args, &arguments));
     match result {
         Ok(exit) => exit.into(),
         Err(error) => {
@@ -88,15 +89,15 @@ fn with_settings(typed: TypedArgs<Args>) -> Result<Args, CliError> {
 
 /// Returns the definition of all commands and options, from which the manual pages are generated.
 pub fn command() -> clap::Command {
-    let mut command = Args::command().disable_help_subcommand(true);
+    let mut command = with_command_groups(Args::command()).disable_help_subcommand(true);
     command.build();
     command
 }
 
-fn run_command(args: Args) -> Result<Exit, CliError> {
+fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
     let config = args.global.config.as_deref();
     match args.command {
-        Command::Verify(args) => verify::run(&args),
+        Command::Verify(args) => verify::run(&args, typed),
         Command::Audit(args) => audit::run(&args),
         Command::Job(args) => job::run(&args),
         Command::List(args) => list::run(&args),

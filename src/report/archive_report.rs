@@ -54,8 +54,8 @@ impl ArchiveReport {
 /// Returns the message for a directory or URL that contains no archives.
 pub fn empty_directory(name: &str) -> &'static str {
     if ObjectUrl::parse(name).is_some() {
-        "no archive below this URL; check the bucket and the folder"
+        "no archive was found at this URL; check the bucket and the path"
     } else {
-        "no archive in this folder; check that it is the right one, and mounted"
+        "no archive was found in this directory; check that the path is right and that the disk is mounted"
     }
 }

@@ -37,7 +37,8 @@ pub fn write_junit(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &Ve
     for archive in archives {
         write_test_case(out, &archive?)?;
     }
-    let interrupted = if summary.unverified > 0 { "interrupted: archives are missing here" } else { "" };
+    let interrupted =
+        if summary.unverified > 0 { "the run was interrupted, so some archives were not verified" } else { "" };
     writeln!(out, "<system-out></system-out>\n<system-err>{interrupted}</system-err>\n</testsuite>\n{END}")
 }
 

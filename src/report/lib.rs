@@ -33,6 +33,7 @@
 //! ```
 
 mod archive_report;
+mod cause;
 mod diff;
 mod earlier;
 mod evidence;
@@ -51,6 +52,7 @@ mod prose;
 mod sarif;
 mod schema;
 mod summary;
+mod terminal;
 mod text;
 
 pub use archive_report::{ArchiveReport, empty_directory};
@@ -67,7 +69,7 @@ pub use json::{
 };
 pub use junit::write_junit;
 pub use layers::write_layers;
-pub use lines::{write_archive_lines, write_summary_line};
+pub use lines::{write_archive_lines, write_step_for_unknown, write_summary_line};
 pub use listing::{
     ArchiveFile, DecodedNames, FilePosition, ListedMemberResult, ListingColumns, ListingExtras, ListingFormat,
     ListingLine, ListingWriter, OffsetPrecision,

@@ -13,9 +13,10 @@ use veritar_verify::document::Overall;
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
 use crate::summary::Summary;
+use crate::terminal::{is_short, unknown_result, write_problems};
 use crate::text::{
-    self, count_problems, deciding_finding, explain_finding, lacks_only_rules, location, subject, verdict_reason,
-    write_finding_at, write_report,
+    self, count_problems, deciding_finding, lacks_only_rules, location, subject, verdict_reason, write_finding_at,
+    write_report,
 };
 
 /// The most findings that are explained for one archive, in addition to the one that decided the verdict.
@@ -32,8 +33,13 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
         _ => return write_report(out, report, verbose),
     };
     let subject = subject(report);
+    let is_short = is_short(out, verbose);
     if lacks_only_rules(outcome) {
-        return out.headline(&subject, &count_problems(outcome));
+        let result = if is_short { unknown_result(outcome) } else { count_problems(outcome) };
+        return out.headline(&subject, &result);
+    }
+    if is_short && report.verdict() != Overall::Pass {
+        return write_problems(out, outcome);
     }
 
     let warning_count = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).count();
@@ -45,7 +51,7 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     out.headline(&subject, &format!("{}{warnings}", verdict_reason(outcome)))?;
 
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };
-    explain_finding(out, deciding, &location(deciding, outcome))?;
+    write_finding_at(out, deciding, &location(deciding, outcome))?;
     write_equally_severe_findings(out, outcome, deciding)?;
     write_repair_advice(out, outcome, deciding)
 }
@@ -60,7 +66,7 @@ fn write_equally_severe_findings(out: &mut dyn TextWriter, outcome: &Outcome, de
 
     let more = others.count();
     if more > 0 {
-        writeln!(out, "{more} more are shown if this archive is verified alone")?;
+        writeln!(out, "{more} more findings are shown with --verbose")?;
     }
     Ok(())
 }
@@ -84,10 +90,23 @@ fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &F
 /// The output could not be written.
 pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
     if !summary.warnings.is_empty() {
-        let warnings = summary.warnings.iter().map(|(title, archives)| format!("{title}: {archives}"));
+        let warnings = summary.warnings.iter().map(|(title, archives)| format!("{title} ({archives})"));
         out.prose("warnings: ", &warnings.collect::<Vec<_>>().join(", "))?;
     }
     writeln!(out, "{}", text::summary_line(summary))
+}
+
+/// On a terminal, tells the user how to accept intact archives that no rules match, if there were any. `command` is the
+/// command line that does this.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_step_for_unknown(out: &mut dyn TextWriter, summary: &Summary, command: &str) -> io::Result<()> {
+    if summary.unknown == 0 || out.width().is_none() {
+        return Ok(());
+    }
+    out.prose("", "Write rules with `veritar rules init`, or accept archives without rules:")?;
+    writeln!(out, "  {command}")
 }
 
 /// Whether `input` is one complete report on several archives, without styles. Its first line must begin with a

@@ -75,6 +75,11 @@ impl<W: Write> TextWriter for TextOutput<W> {
     }
 }
 
+/// Returns the lines that [`TextWriter::prose`] writes on a terminal with `width` columns.
+pub(crate) fn wrapped_lines(label: &str, text: &str, width: usize) -> Vec<String> {
+    layout(label, text, columns(label), Some(width)).lines().map(str::to_owned).collect()
+}
+
 /// Joins `prefix` and `text`, and breaks `text` between words so that the lines fit into `width` where possible.
 fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> String {
     let width = match width {
@@ -134,7 +139,7 @@ fn has_paired_backticks(text: &str) -> bool {
 }
 
 /// The number of characters in `text`, without the escape sequences for styles.
-fn columns(text: &str) -> usize {
+pub(crate) fn columns(text: &str) -> usize {
     let mut parts = text.split('\x1b');
     let before_first_style = parts.next().unwrap_or_default();
     let mut count = before_first_style.chars().count();

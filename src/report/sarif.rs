@@ -117,7 +117,7 @@ fn invocation(run: &VerificationRun<'_>, left_out: usize) -> Value {
     });
     if left_out > 0 {
         let text = format!(
-            "{left_out} more results are left out, because code scanning takes {MAX_RESULTS}; the JSON report has all"
+            "{left_out} more results are omitted, because code scanning accepts only {MAX_RESULTS}; the JSON report has all of them"
         );
         let notification = json!({ "level": "warning", "message": { "text": text } });
         invocation["toolExecutionNotifications"] = Value::from(vec![notification]);
@@ -139,8 +139,8 @@ fn rules() -> Vec<Value> {
     let unreadable = rule(
         UNREADABLE,
         "archive could not be read",
-        "nothing is known about the archive",
-        "check that it exists and can be read, then verify it again",
+        "Nothing is known about the archive.",
+        "Check that it exists and can be read, then verify it again.",
         Severity::Error,
     );
     codes.chain([unreadable]).collect()

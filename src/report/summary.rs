@@ -6,6 +6,7 @@ use veritar_core::code::Severity;
 use veritar_verify::document::Overall;
 
 use crate::archive_report::ArchiveReport;
+use crate::text::lacks_only_rules;
 
 /// The most archives that the summary line names for each verdict.
 const MAX_NAMES: usize = 5;
@@ -17,6 +18,8 @@ pub struct Summary {
     verdicts: [VerdictCount; Overall::ALL.len()],
     /// The number of archives that were not verified because the run was interrupted.
     pub unverified: usize,
+    /// The number of intact archives that are inconclusive because no rules match them.
+    pub unknown: usize,
     /// Maps the title of each kind of warning to the number of archives that have it.
     pub warnings: BTreeMap<&'static str, usize>,
 }
@@ -47,9 +50,12 @@ impl Summary {
         }
     }
 
-    /// Counts the warnings about an archive.
-    pub fn add_warnings(&mut self, report: &ArchiveReport) {
+    /// Counts the warnings about an archive, and whether it only lacks rules.
+    pub fn add_findings(&mut self, report: &ArchiveReport) {
         let ArchiveReport::Outcome(outcome) = report else { return };
+        if report.verdict() == Overall::Inconclusive && lacks_only_rules(outcome) {
+            self.unknown += 1;
+        }
         let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
         let titles: BTreeSet<&'static str> = warnings.map(|finding| finding.code.title).collect();
         for title in titles {

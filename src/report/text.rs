@@ -1,4 +1,6 @@
 //! Writes the full text report for people. It begins and ends with the verdict, and lists the findings by severity.
+//! Scripts may read its first line, its last line and its labelled rows. A terminal gets the short report of
+//! `terminal/` instead, unless the user asks for details.
 //!
 //! The text contains terminal styles, which the caller strips if the output is not a terminal. It must therefore also
 //! make sense without them.
@@ -16,6 +18,7 @@ use veritar_verify::{Outcome, Verdict};
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
 use crate::summary::Summary;
+use crate::terminal::{is_short, write_short_report};
 
 /// The style of errors and failures.
 pub const RED: Style = AnsiColor::Red.on_default().bold();
@@ -28,7 +31,10 @@ const CYAN: Style = AnsiColor::Cyan.on_default();
 pub const DIMMED: Style = Style::new().dimmed();
 
 /// Informational findings that are always shown, because they say how to restore.
-const RESTORE_ADVICE: [&Code; 2] = [&code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
+pub(crate) const RESTORE_ADVICE: [&Code; 2] = [&code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
+
+/// The `fix` of a finding that needs none. It is not shown.
+pub(crate) const NO_FIX: &str = "No action is needed.";
 
 /// Without `verbose`, at most this many findings with the same explanation are shown.
 const MAX_ALIKE: usize = 5;
@@ -39,7 +45,9 @@ const MAX_ALIKE: usize = 5;
 /// The output could not be written.
 pub fn write_text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: bool) -> io::Result<()> {
     let total = (reports.len() > 1).then(|| summary_line(&Summary::of(reports)));
-    if let Some(total) = &total {
+    if let Some(total) = &total
+        && !is_short(out, verbose)
+    {
         writeln!(out, "{total}\n")?;
     }
     for (index, report) in reports.iter().enumerate() {
@@ -138,6 +146,9 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     let ArchiveReport::Outcome(outcome) = report else {
         return out.headline(&subject, &escaped_message(report.error().unwrap_or_default()));
     };
+    if is_short(out, verbose) {
+        return write_short_report(out, outcome);
+    }
     out.headline(&subject, &count_problems(outcome))?;
     write_facts(out, outcome)?;
     write_secrets(out, outcome, verbose)?;
@@ -195,10 +206,10 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
     if lacks_only_rules(outcome) {
         let warnings =
             if warning_count > 0 { format!(" ({})", counted(warning_count, "warning")) } else { String::new() };
-        let judged = checked_content(outcome).map(|checked| format!("; {checked}")).unwrap_or_default();
+        let content = checked_content(outcome).map(|checked| format!("; {checked}")).unwrap_or_default();
         return format!(
-            "archive is intact{warnings}{judged}; only its completeness was not judged, because no rule set recognises it; if that is enough, \
-             use --allow-unknown or --rules none"
+            "archive is intact{warnings}{content}; no rules match it, so veritar cannot tell whether files are missing \
+             (--allow-unknown accepts that)"
         );
     }
 
@@ -242,8 +253,8 @@ pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     let rules = match rule_sets.as_slice() {
         [] => "no rule set applied".to_owned(),
         [ARCHIVE_ONLY] => match checked_content(outcome) {
-            Some(judged) => format!("archive intact; {judged}"),
-            None => "archive intact, content not judged".to_owned(),
+            Some(checked) => format!("archive intact; {checked}"),
+            None => "archive intact, completeness not checked".to_owned(),
         },
         _ => format!("passes {}", rule_sets.join(", ")),
     };
@@ -334,7 +345,7 @@ fn write_content_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Resul
     if has_no_checksums(outcome) {
         out.prose(
             &fact_label("checksums"),
-            "none of the content, as in any plain tar: a changed file is found only by comparing it",
+            "none, because a plain tar has no checksums for its content; a changed file could go unnoticed",
         )?;
     }
     Ok(())
@@ -362,7 +373,7 @@ fn fact_label(name: &str) -> String {
 
 /// Whether a changed file would go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
 /// compare it with, and no rules for its content.
-fn has_no_checksums(outcome: &Outcome) -> bool {
+pub(crate) fn has_no_checksums(outcome: &Outcome) -> bool {
     let is_tar = outcome.layers.last().is_some_and(|layer| layer.format == "tar");
     let has_content_rules = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
     is_tar
@@ -440,10 +451,11 @@ pub(crate) fn location(finding: &Finding, outcome: &Outcome) -> String {
         let is_directory = outcome.layers.last().is_some_and(|layer| layer.format == "folder");
         location.push(format!("{} {}", if is_directory { "file" } else { "member" }, escaped_short(entry)));
     } else if let Some(root) = finding.root.as_ref().filter(|root| !root.is_empty()) {
-        location.push(format!("folder {}", escaped_short(root)));
+        location.push(format!("directory {}", escaped_short(root)));
     }
     if let Some(offset) = finding.location.offset {
         let stream = match outcome.layers.get(usize::from(finding.location.depth.0)) {
+            Some(layer) if layer.format == "folder" => "of the directory's content".to_owned(),
             Some(layer) => format!("of the {} data", layer.format),
             None => "of the content".to_owned(),
         };
@@ -475,7 +487,7 @@ pub fn explain_finding(out: &mut dyn TextWriter, finding: &Finding, location: &s
     write_explanation(out, finding)
 }
 
-fn write_location(out: &mut dyn TextWriter, location: &str) -> io::Result<()> {
+pub(crate) fn write_location(out: &mut dyn TextWriter, location: &str) -> io::Result<()> {
     if location.is_empty() { Ok(()) } else { writeln!(out, "{}{location}", label("at")) }
 }
 
@@ -484,13 +496,13 @@ pub(crate) fn write_explanation(out: &mut dyn TextWriter, finding: &Finding) -> 
         writeln!(out, "{}{}", label("rule"), escaped_message(rule))?;
     }
     out.prose(&label("why"), &escaped_message(finding.why()))?;
-    if finding.fix() != "nothing" {
+    if finding.fix() != NO_FIX {
         out.prose(&label("fix"), &escaped_message(finding.fix()))?;
     }
     Ok(())
 }
 
-fn label(name: &str) -> String {
+pub(crate) fn label(name: &str) -> String {
     format!("    {DIMMED}{name:>4}{DIMMED:#} ")
 }
 
@@ -525,10 +537,10 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) ->
 /// The output could not be written.
 pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
     let effect = match code.on_error {
-        OnError::Fail => "fails the archive (exit 1)",
-        OnError::Inconclusive => "leaves the verdict inconclusive (exit 3)",
+        OnError::Fail => "the archive fails (exit code 1)",
+        OnError::Inconclusive => "the verdict is inconclusive (exit code 3)",
     };
-    let fixed = if code.is_fixed() { "; cannot be lowered" } else { "" };
+    let fixed = if code.is_fixed() { "; the severity cannot be lowered" } else { "" };
     writeln!(out, "{}: {}\n", code.id, code.title)?;
     let severity = code.severity.as_str();
     if code.severity == Severity::Error {

@@ -128,7 +128,7 @@ pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests
 // crates that define them.
 pub use veritar_archive::WalkSummary;
 pub use veritar_archive::tar::ByteCounts;
-pub use veritar_envelope::LayerReport;
+pub use veritar_envelope::{Integrity, LayerReport};
 
 // These types occur in the options. They are re-exported so that `veritar_audit` need not depend on the crates that
 // define them.

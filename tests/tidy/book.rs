@@ -5,9 +5,6 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Pages that only packages and the book have.
-const GENERATED: [&str; 2] = ["commands.md", "findings.md"];
-
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
@@ -49,9 +46,7 @@ fn every_page_is_in_the_table_of_contents() {
     let listed: Vec<&str> = links(&summary);
     let names = pages("docs").into_iter().map(|path| path.file_name().unwrap().to_str().unwrap().to_owned());
     let mut names: Vec<String> = names.filter(|name| name != "SUMMARY.md").collect();
-    names.extend(GENERATED.map(str::to_owned));
     names.sort();
-    names.dedup();
     let mut sorted = listed.clone();
     sorted.sort_unstable();
     assert_eq!(sorted, names);
@@ -64,7 +59,7 @@ fn links_lead_somewhere() {
     let folders = [".", "docs", "corpus", "examples", "benches", "tests/systemd"];
     for path in folders.iter().flat_map(|folder| pages(folder)) {
         let page = fs::read_to_string(&path).unwrap();
-        for link in links(&page).into_iter().filter(|link| !link.contains("://") && !GENERATED.contains(link)) {
+        for link in links(&page).into_iter().filter(|link| !link.contains("://")) {
             count += 1;
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() { path.clone() } else { path.parent().unwrap().join(file) };

@@ -46,14 +46,13 @@ fn item(argument: &Arg) -> String {
         if !argument.is_hide_default_value_set() {
             add("Default", argument.get_default_values().iter().map(|value| code(&value.to_string_lossy())).collect());
         }
-        add("Environment", argument.get_env().iter().map(|name| code(&name.to_string_lossy())).collect());
     }
+    add("Environment", argument.get_env().iter().map(|name| format!("`{}`", name.to_string_lossy())).collect());
     format!("- `{}`: {text}\n", name(argument))
 }
 
 #[test]
-#[ignore = "nightly: writes a page for packages"]
-fn commands_page() {
+fn commands_page_is_up_to_date() {
     let veritar = veritar::cli::command();
     let commands = with_subcommands(&veritar);
     let arguments = |command: &Command| -> Vec<Arg> {
@@ -68,7 +67,7 @@ fn commands_page() {
         |argument: &Arg| !argument.is_positional() && uses.get(&item(argument)).is_some_and(|uses| *uses >= COMMON);
 
     let mut page = String::from(
-        "# Commands and options\n\n`veritar COMMAND --help` shows the same.\n\n| command | purpose |\n|---|---|\n",
+        "# Commands and options\n\n`veritar COMMAND --help` shows the same text in a terminal.\n\n| command | purpose |\n|---|---|\n",
     );
     for command in commands.iter().skip(1) {
         let name = command.get_bin_name().unwrap();
@@ -82,6 +81,17 @@ fn commands_page() {
         write!(page, "\n## {}\n\n`{usage}`\n", command.get_bin_name().unwrap()).unwrap();
         for paragraph in about.split("\n\n") {
             write!(page, "\n{}.\n", paragraph.trim_end_matches('.')).unwrap();
+        }
+        let after_help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+        for paragraph in after_help.split("\n\n").filter(|paragraph| !paragraph.is_empty()) {
+            match paragraph.strip_prefix("Examples:\n") {
+                Some(examples) => {
+                    let lines: Vec<&str> =
+                        examples.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
+                    write!(page, "\n```text\n{}\n```\n", lines.join("\n")).unwrap();
+                }
+                None => write!(page, "\n{paragraph}\n").unwrap(),
+            }
         }
         let (common, own): (Vec<Arg>, Vec<Arg>) = arguments(command).into_iter().partition(is_common);
         if !own.is_empty() {
@@ -103,5 +113,5 @@ fn commands_page() {
             written.push(item);
         }
     }
-    super::write_page("commands.md", &page);
+    super::check_page("commands.md", &page);
 }

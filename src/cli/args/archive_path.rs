@@ -18,7 +18,7 @@ pub(crate) fn file_parser() -> impl TypedValueParser<Value = ArchivePath> {
 fn parse_file(typed: OsString) -> Result<ArchivePath, String> {
     let path = ArchivePath::parse(typed)?;
     if path.is_directory() {
-        return Err("it is a folder; name an archive in it, or check all of them with `veritar verify`".to_owned());
+        return Err("it is a directory; name an archive in it, or check all of them with `veritar verify`".to_owned());
     }
     Ok(path)
 }

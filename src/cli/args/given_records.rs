@@ -21,7 +21,9 @@ impl GivenRecords {
     pub(crate) fn new(digest: Option<&str>, files: &[PathBuf]) -> Result<Self, CliError> {
         let digest = digest.map(|digest| {
             Record::from_digest("--digest", digest).ok_or_else(|| {
-                CliError::Usage(format!("--digest takes sha256: or blake3: and 64 hexadecimal digits, not {digest:?}"))
+                CliError::Usage(format!(
+                    "--digest takes `sha256:` or `blake3:` followed by 64 hexadecimal digits, not {digest:?}"
+                ))
             })
         });
         let mut checksums = Vec::new();

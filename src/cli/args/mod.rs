@@ -9,6 +9,7 @@ pub(crate) mod codes;
 pub(crate) mod config;
 pub(crate) mod files;
 pub(crate) mod given_records;
+pub(crate) mod help;
 pub(crate) mod inputs;
 pub(crate) mod keep;
 pub(crate) mod options;
@@ -30,10 +31,13 @@ use values::{CharsetChoice, charset};
 pub(crate) struct Global {
     /// When to use colours in the output
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto", env = "VERITAR_COLOR")]
+    #[arg(hide_short_help = true)]
     pub(crate) color: When,
-    /// Configuration file that takes precedence over those of the user and the system. A veritar.toml in the current
-    /// directory is read only if it is named here
-    #[arg(long, global = true, value_name = "FILE", env = "VERITAR_CONFIG")]
+    /// Read settings from this file
+    ///
+    /// It overrides the configuration files of the user and the system. A veritar.toml in the current directory is read
+    /// only if this option names it.
+    #[arg(long, global = true, value_name = "FILE", env = "VERITAR_CONFIG", hide_short_help = true)]
     pub(crate) config: Option<PathBuf>,
 }
 
@@ -42,16 +46,20 @@ pub(crate) struct Global {
 pub(crate) struct ReadArgs {
     #[command(flatten)]
     pub(crate) keys: SecretArgs,
-    /// Read the archive that is this member of the archive (repeatable for deeper nesting). If the name exists several
-    /// times, the first is used
-    #[arg(long, value_name = "MEMBER")]
+    /// Read an archive that is stored inside the archive
+    ///
+    /// Repeat the option for deeper nesting. If several members have this name, the first one is used.
+    #[arg(long, value_name = "MEMBER", hide_short_help = true)]
     pub(crate) inside: Vec<std::ffi::OsString>,
-    /// File with OpenPGP certificates, binary or armored (repeatable). The archive must have a valid signature by one
-    /// of them
-    #[arg(long, value_name = "FILE", env = "VERITAR_CERTIFICATE", help_heading = "Trust")]
+    /// Require a valid signature by an OpenPGP certificate in this file (repeatable)
+    ///
+    /// The file may be binary or armored.
+    #[arg(long, value_name = "FILE", env = "VERITAR_CERTIFICATE", help_heading = "Trust", hide_short_help = true)]
     pub(crate) certificate: Vec<PathBuf>,
-    /// Also read encrypted content without integrity protection, which anyone with write access could have changed
-    #[arg(long, help_heading = "Trust")]
+    /// Read encrypted archives that have no integrity protection
+    ///
+    /// Anyone who can write to such an archive can change its content without being noticed.
+    #[arg(long, help_heading = "Trust", hide_short_help = true)]
     pub(crate) allow_unauthenticated: bool,
     #[command(flatten)]
     pub(crate) effort: RunArgs,
@@ -59,31 +67,49 @@ pub(crate) struct ReadArgs {
 
 #[derive(Debug, Clone, Copy, ClapArgs)]
 pub(crate) struct CharsetArgs {
-    /// Character set of names that are not UTF-8, such as latin1, cp850, koi8-r, shift_jis or gbk. `auto` guesses it,
-    /// and reads the archive twice
-    #[arg(long, value_name = "NAME", value_parser = charset)]
+    /// Character set of member names that are not UTF-8
+    ///
+    /// Examples are latin1, cp850, koi8-r, shift_jis and gbk. With `auto`, veritar guesses the character set, and reads
+    /// the archive twice for that.
+    #[arg(long, value_name = "NAME", value_parser = charset, hide_short_help = true)]
     pub(crate) charset: Option<CharsetChoice>,
 }
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct SecretArgs {
-    /// File with the passphrase in its first line (repeatable; each is tried)
-    #[arg(long, value_name = "FILE", env = "VERITAR_PASSPHRASE_FILE", help_heading = "Secrets")]
+    /// Read the passphrase from this file
+    ///
+    /// The passphrase is the first line. Repeat the option to try several passphrases. The environment variable
+    /// VERITAR_PASSPHRASE_FILE can also name the file.
+    #[arg(long, value_name = "FILE", env = "VERITAR_PASSPHRASE_FILE", hide_env = true, help_heading = "Secrets")]
     pub(crate) passphrase_file: Vec<PathBuf>,
-    /// File descriptor to read the passphrase from
-    #[arg(long, value_name = "N", help_heading = "Secrets")]
+    /// Read the passphrase from this file descriptor
+    #[arg(long, value_name = "N", help_heading = "Secrets", hide_short_help = true)]
     pub(crate) passphrase_fd: Option<u32>,
-    /// Command that prints the passphrase; run by `sh -c`, and only if an archive needs one
+    /// Run this command to get the passphrase
+    ///
+    /// The command runs with `sh -c`, and only if an archive needs a passphrase.
     #[arg(long, value_name = "COMMAND", env = "VERITAR_PASSPHRASE_COMMAND", help_heading = "Secrets")]
+    #[arg(hide_short_help = true)]
     pub(crate) passphrase_command: Option<String>,
-    /// Name of a systemd credential with the passphrase
-    #[arg(long, value_name = "NAME", help_heading = "Secrets")]
+    /// Read the passphrase from this systemd credential
+    #[arg(long, value_name = "NAME", help_heading = "Secrets", hide_short_help = true)]
     pub(crate) passphrase_credential: Option<String>,
-    /// File with the unlock key of an autolocked Swarm, SWMKEY-1-… (repeatable; each is tried)
-    #[arg(long, value_name = "FILE", env = "VERITAR_UNLOCK_KEY_FILE", help_heading = "Secrets")]
+    /// Read the unlock key of an autolocked Swarm from this file
+    ///
+    /// The key begins with SWMKEY-1-. Repeat the option to try several keys.
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "VERITAR_UNLOCK_KEY_FILE",
+        help_heading = "Secrets",
+        hide_short_help = true
+    )]
     pub(crate) unlock_key_file: Vec<PathBuf>,
-    /// File with an OpenPGP secret key, binary or armored (repeatable)
-    #[arg(long, value_name = "FILE", env = "VERITAR_SECRET_KEY", help_heading = "Secrets")]
+    /// Decrypt with the OpenPGP secret key in this file (repeatable)
+    ///
+    /// The file may be binary or armored.
+    #[arg(long, value_name = "FILE", env = "VERITAR_SECRET_KEY", help_heading = "Secrets", hide_short_help = true)]
     pub(crate) secret_key: Vec<PathBuf>,
 }
 
@@ -97,28 +123,33 @@ impl SecretArgs {
     }
 }
 
-/// How archives are found in folders.
+/// Options of all commands that search directories for archives.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct SearchArgs {
-    /// Leave out files and folders in the named folders (repeatable). Patterns are those of `find`, relative to the
-    /// named folder
-    #[arg(long, value_name = "PATTERN")]
+    /// Skip matching files and directories when searching for archives (repeatable)
+    ///
+    /// A pattern without a slash, such as `*.tmp`, matches a name at any depth. A pattern with a slash is relative to
+    /// the directory that is searched.
+    #[arg(long = "exclude-path", alias = "exclude", value_name = "PATTERN", hide_short_help = true)]
     pub(crate) exclude: Vec<String>,
 }
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct RunArgs {
     /// Number of threads [default: number of processors]
-    #[arg(long, value_name = "N", env = "VERITAR_THREADS")]
+    #[arg(long, value_name = "N", env = "VERITAR_THREADS", hide_short_help = true)]
     pub(crate) threads: Option<usize>,
-    /// Set a safety limit (repeatable; VERITAR_LIMIT takes several with commas). An unknown name lists all limits
-    #[arg(long, value_name = "NAME=VALUE")]
+    /// Change a safety limit (repeatable)
+    ///
+    /// `veritar config show` lists the limits. The environment variable VERITAR_LIMIT takes several, separated by
+    /// commas.
+    #[arg(long, value_name = "NAME=VALUE", hide_short_help = true)]
     pub(crate) limit: Vec<String>,
-    /// Do not show progress, and print nothing on success
+    /// Print nothing on success
     #[arg(long, short)]
     pub(crate) quiet: bool,
     /// When to show progress on standard error
-    #[arg(long, value_name = "WHEN", default_value = "auto")]
+    #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
     pub(crate) progress: When,
 }
 
@@ -133,50 +164,69 @@ impl RunArgs {
     }
 }
 
-/// Options of all commands that judge archives.
+/// Options of all commands that verify archives.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct CheckArgs {
-    /// Rule set to apply, by ID or file (repeatable); `auto` detects the product, `none` checks only for damage
-    /// [default: auto]
-    #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES")]
+    /// Apply this rule set or rule file [default: auto]
+    ///
+    /// A rule set says what a backup must contain; `veritar rules list` shows the built-in ones. `auto` selects the
+    /// rule set that matches the archive. `none` applies no rules of any product, but still checks for damage, also in
+    /// dumps and databases. The option can be repeated, and the environment variable VERITAR_RULES can also set it.
+    #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES", hide_env = true, help_heading = "Checks")]
     pub(crate) rules: Vec<String>,
-    /// Pass archives that no rule set recognises, if they are intact and have something to restore
-    #[arg(long)]
+    /// Pass intact archives that no rules match
+    ///
+    /// Without this option, such an archive is inconclusive, because veritar cannot tell whether files are missing.
+    /// Archives of known products are still checked against their rules, and an archive without any data still fails.
+    #[arg(long, help_heading = "Checks")]
     pub(crate) allow_unknown: bool,
-    /// Do not check the content of the members that match, such as test data, beyond what rules require (repeatable)
-    #[arg(long, value_name = "PATTERN")]
+    /// Do not check the content of matching members (repeatable)
+    ///
+    /// Use this for members that are damaged on purpose, such as test data. Checks that a rule requires are still made.
+    #[arg(long, value_name = "PATTERN", help_heading = "Checks", hide_short_help = true)]
     pub(crate) skip_content: Vec<String>,
-    /// Folder with your own rule files, which `auto` selects from, too (repeatable; VERITAR_RULES_PATH takes several
-    /// with colons)
-    #[arg(long, value_name = "FOLDER")]
+    /// Let `--rules auto` also select from the rule files in this directory (repeatable)
+    ///
+    /// The environment variable VERITAR_RULES_PATH takes several directories, separated by colons.
+    #[arg(long, value_name = "DIRECTORY", help_heading = "Checks", hide_short_help = true)]
     pub(crate) rules_path: Vec<PathBuf>,
-    /// Digests of the members and the archive file: sha256, blake3, both with a comma, or none [default: sha256]
-    #[arg(long, value_name = "NAMES", env = "VERITAR_HASH")]
+    /// Digests to compute for the members and the archive file [default: sha256]
+    ///
+    /// Give sha256, blake3, sha256,blake3 or none.
+    #[arg(long, value_name = "NAMES", env = "VERITAR_HASH", help_heading = "Checks", hide_short_help = true)]
     pub(crate) hash: Option<String>,
-    /// Digests of the archive file only; `none` halves the hashing of an unencrypted, uncompressed tar [default: as
-    /// --hash]
-    #[arg(long, value_name = "NAMES", env = "VERITAR_ARCHIVE_HASH")]
+    /// Digests to compute for the archive file [default: same as --hash]
+    ///
+    /// For a plain tar, `none` halves the time spent on hashing.
+    #[arg(long, value_name = "NAMES", env = "VERITAR_ARCHIVE_HASH", help_heading = "Checks", hide_short_help = true)]
     pub(crate) archive_hash: Option<String>,
-    /// Lowest severity that fails an archive, and in an audit a cluster [default: error]
-    #[arg(long, value_name = "SEVERITY", env = "VERITAR_FAIL_ON")]
+    /// Fail on findings of this severity or higher [default: error]
+    #[arg(long, value_name = "SEVERITY", env = "VERITAR_FAIL_ON", help_heading = "Checks", hide_short_help = true)]
     pub(crate) fail_on: Option<FailOn>,
-    /// Set the severity of a finding code to error, warning or info (repeatable; VERITAR_SEVERITY takes several with
-    /// commas). Damage always stays an error
-    #[arg(long, value_name = "CODE=SEVERITY")]
+    /// Set the severity of a finding code to error, warning or info (repeatable)
+    ///
+    /// Damage to the archive itself is always an error. The environment variable VERITAR_SEVERITY takes several
+    /// settings, separated by commas.
+    #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Checks", hide_short_help = true)]
     pub(crate) severity: Vec<String>,
 }
 
-/// Where verdicts are written.
+/// Options that say where verdicts are written.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ReportArgs {
-    /// Format of standard output
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    /// Output format
+    #[arg(long, value_name = "FORMAT", default_value = "text", help_heading = "Reports")]
     pub(crate) format: VerdictFormat,
-    /// Also write a report to a file, in any of these formats (repeatable). Only an earlier report is replaced
-    #[arg(long, value_name = "FORMAT=PATH")]
+    /// Also write a report file, such as html=report.html
+    ///
+    /// FORMAT is any value of --format. The option can be repeated. veritar only overwrites an empty file or one of its
+    /// own reports.
+    #[arg(long, value_name = "FORMAT=PATH", help_heading = "Reports")]
     pub(crate) report: Vec<String>,
-    /// File with the private key for the format intoto: Ed25519 or P-256, as `openssl genpkey` writes it
-    #[arg(long, value_name = "FILE")]
+    /// Sign the report format `intoto` with the private key in this file
+    ///
+    /// The key must be Ed25519 or P-256, as `openssl genpkey` writes it.
+    #[arg(long, value_name = "FILE", help_heading = "Reports", hide_short_help = true)]
     pub(crate) sign_key: Option<PathBuf>,
 }
 
@@ -205,11 +255,11 @@ impl ReportFormat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum VerdictFormat {
     Text,
-    /// One document
+    /// One JSON document
     Json,
-    /// One archive a line, as soon as it is verified
+    /// One line of JSON for each archive, as soon as it is verified
     Jsonl,
-    /// One page for a browser, which loads nothing else
+    /// A self-contained web page
     Html,
     /// A signed in-toto statement; needs --sign-key
     Intoto,
@@ -217,11 +267,11 @@ pub(crate) enum VerdictFormat {
     Junit,
     /// Static Analysis Results Interchange Format 2.1.0, for code scanning
     Sarif,
-    /// Annotations of a GitHub workflow, and the summary of its step
+    /// Annotations and a job summary for GitHub Actions
     Github,
     /// The summary of a GitHub step. It is written to the file that `GITHUB_STEP_SUMMARY` names.
     #[value(skip)]
     GithubSummary,
-    /// Metrics for the textfile collector of the node exporter
+    /// Metrics for the textfile collector of the Prometheus node exporter
     Prometheus,
 }

@@ -10,7 +10,9 @@ use veritar_core::code::Severity;
 use veritar_core::{Limits, decode_text, escaped, escaped_path};
 use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
 use veritar_io::{ArchivePath, read_up_to};
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, RuleSet, base_rules, built_in_rules, find_built_in, parse_rules_with};
+use veritar_rule::{
+    ARCHIVE_ONLY, RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, parse_rules_with,
+};
 use veritar_verify::document::reported_archives;
 use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
@@ -95,7 +97,7 @@ fn certificate(path: &Path) -> Result<Vec<u8>, CliError> {
     let certificates = public_certificates(&bytes);
     if certificates.is_empty() && has_unknown_key(&bytes) {
         return Err(CliError::Usage(format!(
-            "the key in {shown} has an unknown version, such as 5 of GnuPG; verify its signatures with `gpg --verify`"
+            "the key in {shown} has an unsupported version, such as GnuPG's version 5; verify its signatures with `gpg --verify`"
         )));
     }
     if certificates.is_empty() {
@@ -156,7 +158,7 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
     archive.filter(|archive| archive.error.is_none()).map(|archive| archive.bytes).ok_or_else(|| {
         CliError::Usage(format!(
-            "--previous {shown} is a JSON file, but not a report by veritar with the size of an archive"
+            "--previous {shown} is a JSON file, but not a veritar report that states the size of an archive"
         ))
     })
 }
@@ -186,7 +188,8 @@ pub(crate) fn rules(
         [] => (None, RuleSelection::Auto),
         [name] => (Some(find(name)?), RuleSelection::AutoOrLast),
         _ => {
-            let message = "--rules auto takes one more rule set, for archives that no other recognises";
+            let message =
+                "--rules auto can be combined with only one other rule set, which applies if no built-in rules match";
             return Err(CliError::Usage(message.to_owned()));
         }
     };
@@ -205,7 +208,7 @@ fn read_rule_directories(directories: &[PathBuf], limits: &Limits) -> Result<Vec
     for directory in directories {
         let entries = std::fs::read_dir(directory).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
         let mut files: Vec<PathBuf> = entries.map_err(|error| {
-            CliError::Usage(format!("failed to read the folder of rule files {}: {error}", escaped_path(directory)))
+            CliError::Usage(format!("failed to read the directory of rule files {}: {error}", escaped_path(directory)))
         })?;
         files.retain(|path| path.extension().is_some_and(|suffix| suffix == "toml"));
         files.sort();
@@ -227,11 +230,11 @@ pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliE
     let path = Path::new(name);
     if !path.exists() {
         let ids: Vec<&str> = built_in_rules().iter().map(|set| set.id()).collect();
-        let shown = escaped(name.as_bytes());
-        return Err(CliError::Usage(format!(
-            "{shown} is neither a rule set nor a file; the rule sets are {}",
-            ids.join(", ")
-        )));
+        let hint = match closest(name, &ids) {
+            Some(id) => format!("did you mean {id}?"),
+            None => "`veritar rules list` shows the rule sets".to_owned(),
+        };
+        return Err(CliError::Usage(format!("{} is neither a rule set nor a file; {hint}", escaped(name.as_bytes()))));
     }
     rule_file(path, limits).map(Arc::new)
 }
@@ -263,7 +266,7 @@ fn read_with_bases(
     let shown = escaped_path(path).to_string();
     if path.is_dir() {
         return Err(CliError::Usage(format!(
-            "{shown} is a folder: `--rules-path {shown}` selects from the rule files in it"
+            "{shown} is a directory; use `--rules-path {shown}` to select from the rule files in it"
         )));
     }
     // One extra byte is allowed, so that the rule parser can report a file that is too large.
@@ -298,7 +301,7 @@ pub(crate) fn inside(typed: &ReadArgs) -> Vec<Vec<u8>> {
 /// Rejects standard input given twice, and warns about other duplicates.
 pub(crate) fn check_archives(paths: &[ArchivePath]) -> Result<(), CliError> {
     if paths.iter().filter(|path| path.is_standard_input()).count() > 1 {
-        return Err(CliError::Usage("standard input can be read only once; give - once".to_owned()));
+        return Err(CliError::Usage("standard input can be read only once, but `-` is given twice".to_owned()));
     }
     for (index, path) in paths.iter().enumerate() {
         if paths.iter().take(index).any(|before| before == path) {

@@ -48,8 +48,8 @@ impl Passphrase {
         let passphrase = Self::new(source, bytes).ok_or_else(|| empty_file_error("passphrase file", path))?;
         if let Some(invisible) = passphrase.invisible_part() {
             output::print_warning(&format!(
-                "{} has {invisible}, which gpg takes for a part of the passphrase; convert it with `dos2unix`, but keep the old file for \
-                 archives encrypted with it",
+                "{} has {invisible}, which gpg treats as part of the passphrase; convert the file with `dos2unix`, but keep a copy \
+                 for the archives that were encrypted with it",
                 passphrase.source
             ));
         }
@@ -78,6 +78,10 @@ impl Passphrase {
         }
     }
 
+    fn ends_with_space(&self) -> bool {
+        matches!(self.visible.reveal().last(), Some(b' ' | b'\t'))
+    }
+
     /// Returns all passphrases that the line can stand for. gpg would use the first candidate, so new
     /// backups are encrypted with that one.
     fn candidates(&self) -> impl Iterator<Item = Secret> {
@@ -103,6 +107,7 @@ pub(crate) struct Secrets {
     command: Option<String>,
     /// How many more times the user may be asked for a passphrase.
     prompts_left: u8,
+    has_warned_about_spaces: bool,
     expected_encryption: ExpectedEncryption,
 }
 
@@ -150,7 +155,15 @@ impl Secrets {
         let command = typed.passphrase_command.clone();
         let has_secret = !passphrases.is_empty() || command.is_some() || !secret_keys.is_empty();
         let expected_encryption = if has_secret { ExpectedEncryption::Named } else { ExpectedEncryption::Unknown };
-        Ok(Self { passphrases, secret_keys, unlock_keys, command, prompts_left, expected_encryption })
+        Ok(Self {
+            passphrases,
+            secret_keys,
+            unlock_keys,
+            command,
+            prompts_left,
+            has_warned_about_spaces: false,
+            expected_encryption,
+        })
     }
 
     /// Records that the secrets were given for a single archive, which is therefore expected to be encrypted.
@@ -169,6 +182,7 @@ impl Secrets {
             unlock_keys: unlock_keys.iter().map(|path| unlock_key_in(path)).collect::<Result<_, _>>()?,
             command: None,
             prompts_left: 0,
+            has_warned_about_spaces: false,
             expected_encryption: if passphrases.is_empty() {
                 ExpectedEncryption::Unknown
             } else {
@@ -188,6 +202,19 @@ impl Secrets {
         Ok(secret)
     }
 
+    /// Points out a likely reason why no passphrase has opened an archive. The warning appears once in a run.
+    fn warn_about_spaces(&mut self) {
+        if std::mem::replace(&mut self.has_warned_about_spaces, true) {
+            return;
+        }
+        for passphrase in self.passphrases.iter().filter(|passphrase| passphrase.ends_with_space()) {
+            output::print_warning(&format!(
+                "{} ends with a space or tab, which is part of the passphrase; remove it if that is a mistake",
+                passphrase.source
+            ));
+        }
+    }
+
     /// Checks that the passphrases are safe for a new backup. Fails if a passphrase ends with a carriage return or
     /// contains a NUL. A user cannot type these bytes, and so could not open the archive with gpg.
     ///
@@ -198,13 +225,13 @@ impl Secrets {
             let is_ambiguous = line.ends_with(b"\r") || line.contains(&0);
             if is_ambiguous && let Some(invisible) = passphrase.invisible_part() {
                 return Err(CliError::Usage(format!(
-                    "{source} has {invisible}, which gpg takes for a part of the passphrase, so it could not open the archive; \
+                    "{source} has {invisible}, which gpg treats as part of the passphrase, so nobody could type it to open the archive; \
                      convert it with `dos2unix` or `sed -i 's/\\r$//'`, then retry"
                 )));
             }
-            if line.ends_with(b" ") || line.ends_with(b"\t") {
+            if passphrase.ends_with_space() {
                 output::print_warning(&format!(
-                    "{source} has a blank at the end, which gpg takes for a part of the passphrase; type it, too, to open the archive"
+                    "{source} ends with a space or tab, which is part of the passphrase; you must type it to open the archive"
                 ));
             }
         }
@@ -229,6 +256,7 @@ impl SecretProvider for Secrets {
     }
 
     fn another_passphrase(&mut self, archive: &str) -> io::Result<Option<Secret>> {
+        self.warn_about_spaces();
         // An empty answer to the first prompt means that the user has no passphrase.
         if self.passphrases.is_empty() {
             return Ok(None);
@@ -354,7 +382,7 @@ fn unlock_key_in(path: &Path) -> Result<Secret, CliError> {
     words.map(|word| Secret::new(word.to_vec())).find(|key| UnlockKey::parse(key).is_some()).ok_or_else(|| {
         let path = escaped_path(path);
         CliError::Usage(format!(
-            "{path} contains no unlock key: SWMKEY-1- and 43 more characters, as `docker swarm unlock-key` prints it"
+            "{path} contains no unlock key; `docker swarm unlock-key` prints one, which is SWMKEY-1- followed by 43 characters"
         ))
     })
 }
@@ -362,7 +390,8 @@ fn unlock_key_in(path: &Path) -> Result<Secret, CliError> {
 fn unreadable(what: &str, path: &Path, error: &io::Error) -> CliError {
     // A colon suggests that the user put several paths into one environment variable.
     let is_list = error.kind() == io::ErrorKind::NotFound && path.as_os_str().as_encoded_bytes().contains(&b':');
-    let help = if is_list { "; a variable names one file, and options can be repeated" } else { "" };
+    let help =
+        if is_list { "; an environment variable can name only one file, so repeat the option for several" } else { "" };
     CliError::Usage(format!("failed to read {what} {}: {error}{help}", escaped_path(path)))
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
     if let Some(command) = typed(ContextKind::InvalidSubcommand) {
         let known = COMMANDS.iter().find(|(names, _)| names.contains(&&*command)).map(|(_, tip)| *tip);
         let archive =
-            || Path::new(&command).exists().then_some("to verify an archive or a folder, run `veritar verify PATH`");
+            || Path::new(&command).exists().then_some("to verify an archive or a directory, run `veritar verify PATH`");
         if let Some(tip) = known.or_else(archive) {
             error.remove(ContextKind::SuggestedSubcommand);
             error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));

@@ -33,7 +33,7 @@ pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
             "none" if names == "none" => {}
             _ => {
                 return Err(CliError::Usage(format!(
-                    "--hash and --archive-hash take sha256, blake3, both with a comma, or none, not {names:?}"
+                    "--hash and --archive-hash take `sha256`, `blake3`, `sha256,blake3` or `none`, not {names:?}"
                 )));
             }
         }
@@ -46,7 +46,7 @@ pub(crate) fn listed_hashes(names: &str) -> Result<(HashAlgorithms, LegacyAlgori
     let has = |name| names.split(',').any(|typed| typed == name);
     if names != "none" && !names.split(',').all(|name| ["sha256", "blake3", "md5", "sha1"].contains(&name)) {
         return Err(CliError::Usage(format!(
-            "--hash and --archive-hash take sha256, blake3, md5, sha1, several with commas, or none, not {names:?}"
+            "--hash and --archive-hash take `none` or a comma-separated list of sha256, blake3, md5 and sha1, not {names:?}"
         )));
     }
     let legacy = LegacyAlgorithms { md5: has("md5"), sha1: has("sha1") };

@@ -15,9 +15,17 @@ use veritar_rule::built_in_rules;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Install the script for bash, zsh or fish
+  veritar completions bash > ~/.local/share/bash-completion/completions/veritar
+  veritar completions zsh > ~/.zfunc/_veritar
+  veritar completions fish > ~/.config/fish/completions/veritar.fish";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Completions {
-    /// The shell
+    /// The shell to print the script for
     #[arg(value_name = "SHELL")]
     pub(crate) shell: Shell,
 }
@@ -112,9 +120,7 @@ fn one_of(arg: Arg, values: impl Iterator<Item = PossibleValue>) -> Arg {
 fn with_path(arg: Arg) -> Arg {
     let names = arg.get_value_names().unwrap_or_default();
     match arg.get_value_hint() {
-        ValueHint::AnyPath if names.iter().any(|name| ["FOLDER", "DIRECTORY"].contains(&name.as_str())) => {
-            arg.value_hint(ValueHint::DirPath)
-        }
+        ValueHint::AnyPath if names.iter().any(|name| name == "DIRECTORY") => arg.value_hint(ValueHint::DirPath),
         ValueHint::AnyPath => arg.value_hint(ValueHint::FilePath),
         _ => arg,
     }

@@ -9,7 +9,13 @@ use crate::cli::args::config;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Show the settings, including those of one more file
+  veritar config show --config veritar.toml";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Config {
     #[command(subcommand)]
     pub(crate) command: ConfigCommand,
@@ -18,6 +24,7 @@ pub(crate) struct Config {
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
     /// Show the settings in effect, and which file or environment variable sets each
+    #[command(after_help = EXAMPLES)]
     Show,
 }
 

@@ -10,9 +10,17 @@ use crate::cli::args::codes;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Explain one finding
+  veritar explain tar/truncated
+  # List all finding codes
+  veritar explain";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Explain {
-    /// Finding code, such as tar/truncated; without one, all codes are listed
+    /// Finding code, such as tar/truncated [default: list all codes]
     pub(crate) code: Option<String>,
 }
 

@@ -11,12 +11,20 @@ use veritar_core::escaped_path;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Read the page of one command
+  veritar man backup swarm
+  # Install all pages
+  veritar man --to ~/.local/share/man/man1";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Man {
     /// Command, such as `verify` or `backup swarm` [default: veritar itself]
     pub(crate) command: Vec<String>,
-    /// Write the pages of all commands to this folder, such as ~/.local/share/man/man1
-    #[arg(long, value_name = "FOLDER", conflicts_with = "command")]
+    /// Write the pages of all commands to this directory
+    #[arg(long, value_name = "DIRECTORY", conflicts_with = "command")]
     pub(crate) to: Option<PathBuf>,
 }
 
@@ -47,8 +55,11 @@ pub(crate) fn run(args: &Man, veritar: &Command) -> Result<Exit, CliError> {
 fn unknown_subcommand(command: &Command, name: &str) -> CliError {
     let visible = command.get_subcommands().filter(|command| !command.is_hide_set());
     let known: Vec<&str> = visible.map(Command::get_name).collect();
-    let hint =
-        if known.is_empty() { "it has no subcommands".to_owned() } else { format!("it has {}", known.join(", ")) };
+    let hint = if known.is_empty() {
+        "it has no subcommands".to_owned()
+    } else {
+        format!("its commands are {}", known.join(", "))
+    };
     CliError::Usage(format!("`{}` has no command {name:?}; {hint}", bin_name(command)))
 }
 
@@ -102,14 +113,27 @@ fn page(command: &Command, veritar: &Command) -> io::Result<Vec<u8>> {
     }
 
     let mut end = Roff::new();
-    if let Some(exit_codes) = command.get_after_help().or_else(|| veritar.get_after_help()) {
-        end.control("SH", ["EXIT STATUS"]).text([roman(exit_codes.to_string())]);
+    if let Some(examples) = after_help(command, "Examples:") {
+        end.control("SH", ["EXAMPLES"]).control("nf", []);
+        for line in examples.lines().map(str::trim).filter(|line| !line.is_empty()) {
+            end.text([roman(line)]);
+        }
+        end.control("fi", []);
+    }
+    if let Some(exit_codes) = after_help(command, "Exit codes:").or_else(|| after_help(veritar, "Exit codes:")) {
+        end.control("SH", ["EXIT STATUS"]).text([roman(exit_codes.trim())]);
     }
     let is_veritar = command.get_name() == veritar.get_name();
     let more = if is_veritar { "/usr/share/doc/veritar, if a package installed veritar" } else { "veritar(1)" };
     end.control("SH", ["SEE ALSO"]).text([roman(more)]);
     end.to_writer(&mut page)?;
     ascii(&String::from_utf8_lossy(&page))
+}
+
+/// Returns the paragraph after the options of `command` that begins with `title`, without that title.
+fn after_help(command: &Command, title: &str) -> Option<String> {
+    let text = command.get_after_help()?.to_string();
+    text.split("\n\n").find_map(|paragraph| paragraph.strip_prefix(title)).map(str::to_owned)
 }
 
 /// Replaces non-ASCII characters with roff escapes, because groff would read them as Latin-1. The ellipsis becomes

@@ -10,7 +10,13 @@ use veritar_verify::document::RepairReport;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Save the schema of the JSON report of verify
+  veritar schema report > report.schema.json";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Schema {
     /// The format that the schema describes
     #[arg(value_name = "WHAT")]
@@ -25,7 +31,7 @@ pub(crate) enum SchemaOf {
     Report,
     /// The report of `audit --format json`
     Audit,
-    /// The differences of `diff --format json`
+    /// The report of `diff --format json`
     Diff,
     /// The receipt of `backup`, NAME.manifest.json
     Receipt,

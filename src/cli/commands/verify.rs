@@ -1,5 +1,6 @@
 //! `veritar verify`: verifies any number of archives, and writes reports.
 
+use std::ffi::OsString;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_audit::Freshness;
+use veritar_core::shell_quoted;
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::Error;
@@ -25,42 +27,68 @@ use crate::cli::reports::Reports;
 use crate::cli::reports::run_log::RunLog;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::signals::Signals;
+use crate::cli::terminal::url_secrets::without_url_secrets;
+
+const EXAMPLES: &str = "\
+Examples:
+  # Check any tar archive or database dump for damage
+  veritar verify --allow-unknown shop.tar.gz
+  # Check an encrypted backup
+  veritar verify ucp.tar.gpg --passphrase-file passphrase
+  # Check all backups in a directory, and that the newest is recent
+  veritar verify --allow-unknown --max-age 26h /backups";
 
 #[derive(Debug, ClapArgs)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print only what does not pass")))]
+#[command(after_help = EXAMPLES)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Print only the archives that do not pass")))]
+// Only this command reads the setting. It must not weaken the check of a backup that veritar is about to publish.
+#[command(mut_arg("allow_unknown", |flag| flag.env("VERITAR_ALLOW_UNKNOWN").hide_env(true)))]
 pub(crate) struct Verify {
-    /// Archives to verify, or folders that stand for all archives in them, at any depth; `-` is standard input. URLs
-    /// such as s3://BUCKET/FOLDER/ are read from object stores (docs/object-stores.md)
+    /// Archives, or directories that contain archives
+    ///
+    /// Directories are searched recursively. `-` reads standard input. URLs such as s3://BUCKET/PREFIX/ are read from
+    /// an object store.
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
+    /// Fail if the newest backup is older than this
+    ///
+    /// Give a duration such as 26h or 8d. A number without a unit means days. In a directory, only the newest archive
+    /// of each series must be this recent. Archives form a series if their names differ only in the date.
+    ///
+    /// `verify --max-age` reads every archive. To check only the receipts of `veritar backup`, which is faster, use
+    /// `veritar status`. For a Docker cluster, use `veritar audit`.
+    #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
+    pub(crate) max_age: Option<Duration>,
+    /// Show digests, layer details and all findings
+    #[arg(long, short)]
+    pub(crate) verbose: bool,
     #[command(flatten)]
     pub(crate) search: SearchArgs,
     #[command(flatten)]
     pub(crate) checks: CheckArgs,
-    /// Date of the restore, for certificates and the age of the backup: 2026-03-01 (start of the day in UTC) or
-    /// 2026-03-01T08:00:00Z [default: now]
-    #[arg(long, value_name = "DATE")]
+    /// Check certificates and the backup's age as of this date
+    ///
+    /// Give a day such as 2026-03-01, which means midnight UTC, or a time such as 2026-03-01T08:00:00Z. The default is
+    /// now.
+    #[arg(long, value_name = "DATE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) at: Option<String>,
-    /// Maximum age of the backup, such as 26h or 8d; a number alone means days. In folders, the newest of each series
-    /// counts, whose file names differ only in the date
-    #[arg(long, value_name = "AGE", value_parser = duration)]
-    pub(crate) max_age: Option<Duration>,
-    /// The previous backup, or a JSON report about it. An archive with less than half its size is a warning, unless the
-    /// rules say otherwise
-    #[arg(long, value_name = "FILE")]
+    /// Compare the size with the previous backup
+    ///
+    /// FILE is that backup, or a JSON report about it. veritar warns if the archive is less than half as large, unless
+    /// the rules set another threshold.
+    #[arg(long, value_name = "FILE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) previous: Option<PathBuf>,
-    /// Digest that the archive file must have: sha256:HEX or blake3:HEX
-    #[arg(long, value_name = "ALGORITHM:HEX")]
+    /// Require this digest of the archive file: sha256:HEX or blake3:HEX
+    #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     pub(crate) digest: Option<String>,
-    /// File with SHA-256 checksums that must list the archive (repeatable). Checksum files, NAME.manifest.json,
-    /// NAME.sig and NAME.asc beside the archive are always read (docs/records.md)
-    #[arg(long, value_name = "FILE")]
+    /// Require that this file of SHA-256 checksums lists the archive (repeatable)
+    ///
+    /// Without this option, veritar still reads the checksum files, receipts (NAME.manifest.json) and signatures
+    /// (NAME.sig, NAME.asc) that are next to the archive.
+    #[arg(long, value_name = "FILE", help_heading = "Trust", hide_short_help = true)]
     pub(crate) checksums: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) reports: ReportArgs,
-    /// Also show informational findings
-    #[arg(long, short)]
-    pub(crate) verbose: bool,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
@@ -76,7 +104,17 @@ impl Verify {
     }
 }
 
-pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
+/// Returns the command line as the user typed it, with `--allow-unknown` added.
+fn accepting_command(typed: &[OsString]) -> String {
+    let quoted = typed.iter().skip(1).map(|word| shell_quoted(&without_url_secrets(&word.to_string_lossy())));
+    let mut words: Vec<String> = quoted.collect();
+    let after_command = words.iter().position(|word| word == "verify").map_or(0, |position| position + 1);
+    words.insert(after_command, "--allow-unknown".to_owned());
+    format!("veritar {}", words.join(" "))
+}
+
+/// Runs the command. `typed` is the command line, beginning with the name of the program.
+pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     let mut options = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     options.previous_bytes = args.previous.as_deref().map(options::previous).transpose()?;
@@ -85,7 +123,7 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
         .with_unreadable(&args.archives);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     if args.digest.is_some() && !is_single {
-        return Err(CliError::Usage("--digest takes one archive; use --checksums for several".to_owned()));
+        return Err(CliError::Usage("--digest applies to a single archive; use --checksums for several".to_owned()));
     }
 
     let inputs = args.inputs(&found.paths);
@@ -102,7 +140,9 @@ pub(crate) fn run(args: &Verify) -> Result<Exit, CliError> {
     search::report_other_files(&found, &args.reading.effort, args.verbose);
     let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths));
     let exclusions = Arc::clone(found.exclusions());
-    let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single).with_unchecked(found.other_files);
+    let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
+        .with_unchecked(found.other_files)
+        .with_accepting_command(accepting_command(typed));
     for (path, error) in found.errors {
         let (source, message) = (path.name(), format!("failed to read it: {error}"));
         log.add(ArchiveReport::Unreadable { source, message }, None);

@@ -19,22 +19,22 @@ pub(crate) fn prepare(
     named: &[ArchivePath],
     own_rules: &[Arc<RuleSet>],
 ) -> Result<FoundArchives, CliError> {
-    let exclusions =
-        Exclusions::new(&typed.exclude, named).map_err(|invalid| CliError::Usage(format!("--exclude: {invalid}")))?;
+    let exclusions = Exclusions::new(&typed.exclude, named)
+        .map_err(|invalid| CliError::Usage(format!("--exclude-path: {invalid}")))?;
     Ok(FoundArchives::new(exclusions, own_rules))
 }
 
-/// Reports how many files `--exclude` left out, so that the user does not assume that they were checked.
+/// Reports how many files `--exclude-path` left out, so that the user does not assume that they were checked.
 pub(crate) fn report_excluded(found: &FoundArchives, typed: &RunArgs) {
     for pattern in found.unused_patterns() {
         let pattern = escaped(pattern.as_bytes());
-        output::print_warning(&format!("--exclude {pattern} matches nothing in the named folders"));
+        output::print_warning(&format!("--exclude-path {pattern} matches nothing in the given directories"));
     }
     match found.excluded.len() {
         0 => {}
         _ if typed.quiet => {}
-        1 => output::print_note("1 file or folder is excluded, and was not checked"),
-        count => output::print_note(&format!("{count} files and folders are excluded, and were not checked")),
+        1 => output::print_note("1 file or directory was excluded and not checked"),
+        count => output::print_note(&format!("{count} files and directories were excluded and not checked")),
     }
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn warn_if_empty(found: &FoundArchives) {
 pub(crate) fn report_other_files(found: &FoundArchives, typed: &RunArgs, verbose: bool) {
     for suspect in &found.suspects {
         output::print_warning(&format!(
-            "{suspect} is empty or has only a short text; if it should be a backup, the command that wrote it has failed"
+            "{suspect} is empty or contains only a short text; if it should be a backup, the backup command has failed"
         ));
     }
     if typed.quiet {
@@ -57,12 +57,12 @@ pub(crate) fn report_other_files(found: &FoundArchives, typed: &RunArgs, verbose
     }
     if verbose {
         for name in &found.other_files {
-            output::print_note(&format!("{} is no known kind of backup", escaped(name.as_bytes())));
+            output::print_note(&format!("{} does not look like a backup", escaped(name.as_bytes())));
         }
     }
     match found.other_files.len() {
         0 => {}
-        1 => output::print_note("1 other file is no known kind of backup, and was not checked"),
-        count => output::print_note(&format!("{count} other files are no known kinds of backup, and were not checked")),
+        1 => output::print_note("1 other file does not look like a backup and was not checked"),
+        count => output::print_note(&format!("{count} other files do not look like backups and were not checked")),
     }
 }

@@ -43,7 +43,7 @@ impl<'a> Reports<'a> {
         let key = typed.sign_key.as_deref().map(signing_key).transpose()?;
         let reports = Self { format: typed.format, files, key, step_summary: None, errors: Vec::new() };
         if reports.key.is_none() && reports.has(VerdictFormat::Intoto) {
-            let message = "the format intoto is signed; name a private key with --sign-key";
+            let message = "the format intoto needs a signature; give a private key with --sign-key";
             return Err(CliError::Usage(message.to_owned()));
         }
         let step_summary =

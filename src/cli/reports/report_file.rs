@@ -230,7 +230,7 @@ fn is_out_of_space(error: &io::Error) -> bool {
 fn overwrite(report: &mut Spool, path: &Path, earlier: &Metadata) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).open(path)?;
     if !is_same_file(&file.metadata()?, earlier) {
-        return Err(io::Error::other("another file has appeared there"));
+        return Err(io::Error::other("another file was created at this path during the run"));
     }
     file.set_len(0)?;
     report.copy_to(&mut file)

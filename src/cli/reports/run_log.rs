@@ -13,9 +13,12 @@ use std::io::{self, Read as _, Write};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use serde_json::Value;
+use veritar_audit::time_in_name;
 use veritar_report::{
     ArchiveReport, Claim, JsonLines, SigningKey, Summary, TextWriter, VerificationRun, archive_record,
-    write_archive_lines, write_html, write_json, write_json_pretty, write_summary_line, write_text,
+    write_archive_lines, write_html, write_json, write_json_pretty, write_step_for_unknown, write_summary_line,
+    write_text,
 };
 use veritar_verify::document::{Overall, Report};
 
@@ -38,6 +41,8 @@ pub(crate) struct RunLog<'a> {
     spooled: SpooledResults,
     /// The files in the searched directories that were not recognised as backups.
     unchecked: Vec<String>,
+    /// The command line that would accept the archives that no rules match.
+    accepting_command: Option<String>,
 }
 
 /// The serialized results from which the reports are written at the end.
@@ -62,6 +67,7 @@ impl<'a> RunLog<'a> {
             single: is_single.then(Vec::new),
             spooled: SpooledResults { is_needed, text: Spool::default(), archives: Spool::default(), error: None },
             unchecked: Vec::new(),
+            accepting_command: None,
         }
     }
 
@@ -70,12 +76,17 @@ impl<'a> RunLog<'a> {
         Self { unchecked, ..self }
     }
 
+    /// Sets the command line to suggest if no rules match an intact archive.
+    pub(crate) fn with_accepting_command(self, command: String) -> Self {
+        Self { accepting_command: Some(command), ..self }
+    }
+
     /// Adds an archive, and the time that its verification took.
     pub(crate) fn add(&mut self, report: ArchiveReport, time: Option<Duration>) {
         let verdict = report.verdict();
         let verbose = self.verbose;
         self.summary.add(report.source(), verdict);
-        self.summary.add_warnings(&report);
+        self.summary.add_findings(&report);
         let line = || -> io::Result<Vec<u8>> {
             let mut line = Vec::new();
             write_json(&mut line, &archive_record(&report, time))?;
@@ -113,13 +124,17 @@ impl<'a> RunLog<'a> {
         let overall = self.summary.overall();
         let is_printed_by_add = self.quiet && self.single.is_some();
         let prints_text = self.prints_text(overall) && !is_printed_by_add;
-        let Self { mut reports, verbose, started, summary, single, mut spooled, unchecked, .. } = self;
+        let Self { mut reports, verbose, started, summary, single, mut spooled, unchecked, accepting_command, .. } =
+            self;
         let write_ending = |out: &mut dyn TextWriter| match &single {
             Some(single) => write_text(out, single, verbose),
             None => write_summary_line(out, &summary),
         };
         if prints_text {
             reports.print(write_ending);
+        }
+        if let Some(command) = accepting_command.filter(|_| reports.format == VerdictFormat::Text) {
+            reports.print(|out| write_step_for_unknown(out, &summary, &command));
         }
         spooled.append_text(write_ending);
         let is_printed = matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);
@@ -158,7 +173,7 @@ impl SpooledResults {
         if let Some(error) = &self.error {
             return Err(io::Error::new(
                 error.kind(),
-                format!("failed to keep the verdicts in a temporary file: {error}"),
+                format!("failed to store the verdicts in a temporary file: {error}"),
             ));
         }
         let overall = run.summary.overall();
@@ -177,7 +192,9 @@ impl SpooledResults {
                 write_evidence(out, key, claim, overall == Overall::Pass)
             }
             _ => {
-                let archives = JsonLines::new(self.archives.lines()?);
+                let is_html = format == VerdictFormat::Html;
+                let lines = self.archives.lines()?.map(|line| if is_html { with_time_in_name(&line?) } else { line });
+                let archives = JsonLines::new(lines);
                 // The times are rounded down to whole seconds, because fractions mean nothing here.
                 let [started, finished] =
                     [run.started, run.finished].map(|time| Timestamp::from_second(time.as_second()).ok());
@@ -185,7 +202,7 @@ impl SpooledResults {
                 document.started = started;
                 document.finished = finished;
                 document.unchecked = unchecked.to_vec();
-                if format == VerdictFormat::Html {
+                if is_html {
                     let mut text = String::new();
                     self.text.read()?.read_to_string(&mut text)?;
                     return write_html(out, overall.into(), run.finished, &document, &text);
@@ -195,4 +212,16 @@ impl SpooledResults {
             }
         }
     }
+}
+
+/// Adds the date in an archive's file name to its JSON record, for the HTML report. That date says more about the
+/// backup than the modification time, which changes when the file is copied.
+fn with_time_in_name(record: &str) -> io::Result<String> {
+    let mut fields: serde_json::Map<String, Value> = serde_json::from_str(record)?;
+    let source = fields.get("source").and_then(Value::as_str).unwrap_or_default();
+    let file_name = source.rsplit('/').next().unwrap_or_default();
+    if let Some(time) = time_in_name(file_name) {
+        fields.insert("time_in_name".to_owned(), time.to_string().into());
+    }
+    Ok(serde_json::to_string(&fields)?)
 }

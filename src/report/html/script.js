@@ -52,7 +52,16 @@ function state(word, label = word) {
 
 /** An explanation, with commands between backticks as code. */
 function prose(text) {
-  return text.split("`").map((part, index) => (index % 2 ? element("code", {}, part) : part));
+  return text.split("`").map((part, index) => (index % 2 ? element("code", {}, unbrokenOptions(part)) : unbrokenOptions(part)));
+}
+
+/** Keeps each option such as `--allow-unknown` on one line. Browsers would break it after a hyphen. */
+function unbrokenOptions(text) {
+  return text.split(/((?:^|\s)--?[a-z][a-z0-9-]{0,30})/).flatMap((part, index) => {
+    if (index % 2 === 0) return [part];
+    const option = part.trimStart();
+    return [part.slice(0, -option.length), element("span", { class: "option" }, option)];
+  });
 }
 
 function sentence(text) {
@@ -97,7 +106,7 @@ function text(value) {
 
 /** What the page shows of an archive in every place. */
 function backup(archive, listed = {}) {
-  const time = Date.parse(listed.made ?? archive.made ?? archive.modified);
+  const time = Date.parse(listed.made ?? archive.made ?? archive.time_in_name ?? archive.modified);
   const product = archive.rules?.[0]?.product;
   return {
     archive,
@@ -155,10 +164,14 @@ function findingsOf({ archive, name, verdict }) {
 const VERDICTS = ["not-ready", "fail", "unreadable", "undecided", "inconclusive", "ready", "pass"];
 const SEVERITIES = ["error", "warning", "info"];
 
-/** Findings with the same explanation, the most severe first, and damage before what rules miss. */
+/**
+ * Groups findings with the same explanation. The most severe come first. Among those, findings that also occur in inconclusive
+ * archives come last, and damage comes before broken rules.
+ */
 function groupFindings(findings) {
   const groups = groupBy(findings, (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
-  const rank = (group) => 2 * SEVERITIES.indexOf(group.severity) + Number(group.rule !== undefined);
+  const isInconclusive = (group) => group.findings.some((finding) => finding.archive?.verdict === "inconclusive");
+  const rank = (group) => 4 * SEVERITIES.indexOf(group.severity) + 2 * Number(isInconclusive(group)) + Number(group.rule !== undefined);
   return [...groups.values()].map((same) => ({ ...same[0], findings: same })).sort((one, other) => rank(one) - rank(other));
 }
 
@@ -179,7 +192,7 @@ function findingList(findings) {
       finding.offset !== undefined && `byte ${finding.offset.toLocaleString("en")}`,
     ].filter(Boolean);
     return element("li", {},
-      element("span", {}, finding.message), archiveOf(finding),
+      element("span", {}, unbrokenOptions(finding.message)), archiveOf(finding),
       place.length > 0 && element("span", { class: "quiet small name" }, place.join(", ")));
   };
   const item = (group) => {
@@ -340,14 +353,14 @@ function openDialog(title, content) {
 
 /** How many clusters or archives have which verdict, or the name of the only one. */
 function overview(groups) {
-  const judged = report.sets ? groups : groups[0].history;
-  if (judged.length === 0) return "No backups were found.";
-  if (judged.length === 1) return judged[0].title ?? judged[0].archive.source;
-  const counts = [...groupBy(judged, (each) => each.verdict)]
+  const results = report.sets ? groups : groups[0].history;
+  if (results.length === 0) return "No backups were found.";
+  if (results.length === 1) return results[0].title ?? results[0].archive.source;
+  const counts = [...groupBy(results, (each) => each.verdict)]
     .sort(([one], [other]) => VERDICTS.indexOf(one) - VERDICTS.indexOf(other))
     .map(([verdict, same]) => `${same.length.toLocaleString("en")} ${verdict.replace("-", " ")}`);
-  const unchecked = report.unchecked?.length > 0 ? `. Not checked, because nothing shows that they are backups: ${plural(report.unchecked.length, "file")}` : "";
-  return `${plural(judged.length, report.sets ? "cluster" : "archive")}: ${counts.join(", ")}${unchecked}`;
+  const unchecked = report.unchecked?.length > 0 ? `. Not checked because they do not look like backups: ${plural(report.unchecked.length, "file")}` : "";
+  return `${plural(results.length, report.sets ? "cluster" : "archive")}: ${counts.join(", ")}${unchecked}`;
 }
 
 /** What to do first: restore what is left, or follow the advice of the worst findings. */
@@ -400,7 +413,7 @@ function groupSection(group, index, groups) {
     isSingle && archiveDetail(group.history[0]),
     report.sets && partTable("The newest backup of each part", group.parts),
     group.earlier.length > 0 && element("section", {},
-      element("h3", {}, "Earlier set that passed, and can be restored instead"),
+      element("h3", {}, "An earlier set that passed and can be restored instead"),
       partTable("The earlier set", group.earlier)),
     // A set that is ready has nothing but warnings, which can wait.
     group.verdict === "ready" ? [steps, findings] : [findings, steps],

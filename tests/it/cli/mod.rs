@@ -24,3 +24,5 @@ mod audit_options;
 mod backup_options;
 mod reading_options;
 mod rules_drafts;
+mod help;
+mod short_reports;

@@ -12,6 +12,8 @@
 //! The blocks of a page run in one shell, in order, in an empty folder. `<!-- setup … -->` has commands for the test
 //! alone. Options are checked wherever `veritar` is mentioned: in commands that do not run, in data, and in the text.
 //!
+//! The shell runs on a terminal with 80 columns, so the pages show what a user sees. Progress bars are left out.
+//!
 //! In output, `…` stands for anything within a line, or alone for any lines. Times and long hexadecimal numbers may
 //! differ.
 
@@ -22,6 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use regex::Regex;
+use tempfile::TempDir;
 
 use crate::support::launch::{path_with_veritar, veritar, wrapper};
 use crate::support::{corpus, executable, program, root, scratch};
@@ -32,8 +35,8 @@ const NEEDS: &[&str] = &["needs-root", "needs-docker", "needs-cluster", "needs-s
 /// Languages of data.
 const DATA: &[&str] = &["text", "toml", "yaml", "json", "rust", "python"];
 
-/// Absolute folders that the pages use. They are created below the scratch folder instead.
-const FOLDERS: &[&str] =
+/// Absolute directories that the pages use. The test replaces them with temporary ones.
+const DIRECTORIES: &[&str] =
     &["/backups", "/etc/veritar", "/var/lib/veritar", "/var/lib/node_exporter", "/var/lib/docker", "/media/usb"];
 
 /// `.ci/run` runs the README's commands with cargo.
@@ -149,38 +152,52 @@ fn console(block: &Block) -> Vec<Step> {
     steps
 }
 
+/// The shell prints this character after each step.
+const STEP_END: char = '\u{1e}';
+
 /// Runs `steps` in one shell. Returns for each whether it ran to its end, and its output.
-fn run(steps: &[Step], folder: &Path) -> Vec<(bool, String)> {
-    let (work, logs) = (folder.join("work"), folder.join("logs"));
-    let programs = folder.join("bin");
-    for path in [&work, &logs, &programs] {
+fn run(steps: &[Step], directory: &Path) -> Vec<(bool, String)> {
+    let (work, programs) = (directory.join("work"), directory.join("bin"));
+    for path in [&work, &programs] {
         fs::create_dir(path).unwrap();
     }
-    fs::create_dir_all(folder.join("etc")).unwrap();
-    fs::create_dir_all(folder.join("var/lib")).unwrap();
     executable(&programs.join("cargo"), CARGO);
-    let mut script = "code=0\n".to_owned();
-    for (index, Step { commands, must_succeed, .. }) in steps.iter().enumerate() {
-        let log = logs.join(index.to_string()).display().to_string();
+
+    let mut script = "stty cols 80 rows 50\nexec < /dev/null\ncode=0\n".to_owned();
+    for Step { commands, must_succeed, .. } in steps {
         // A command such as `echo $?` sees the exit code of the one before.
         let (before, after) = if *must_succeed { ("set -e", "set +e; code=0") } else { ("(exit $code)", "code=$?") };
-        writeln!(script, "{{ {before}\n{commands}{after}; }} > {log} 2>&1\ntouch {log}.done").unwrap();
+        writeln!(script, "{before}\n{commands}{after}\nprintf '{STEP_END}'").unwrap();
     }
-    for name in FOLDERS {
+    let stand_ins: Vec<TempDir> = DIRECTORIES.iter().map(|name| stand_in(name)).collect();
+    for (name, stand_in) in DIRECTORIES.iter().zip(&stand_ins) {
         let places = Regex::new(&format!(r"(?m)(^|[\s='\x22]){name}\b")).unwrap();
-        script = places.replace_all(&script, format!("${{1}}{}{name}", folder.display())).into_owned();
+        script = places.replace_all(&script, format!("${{1}}{}", stand_in.path().display())).into_owned();
     }
+    fs::write(directory.join("page.sh"), script).unwrap();
+
     let path = format!("{}:{}", programs.display(), path_with_veritar());
-    let mut shell = wrapper("bash");
-    shell.args(["-c", &script]).current_dir(&work).stdin(Stdio::null());
-    shell.envs([("PATH", path.as_str()), ("HOME", folder.to_str().unwrap()), ("LC_ALL", "C.UTF-8")]);
-    shell.env("CORPUS", corpus());
-    shell.status().unwrap();
-    let outputs = (0..steps.len()).map(|index| {
-        let output = fs::read_to_string(logs.join(index.to_string())).unwrap_or_default();
-        (logs.join(format!("{index}.done")).exists(), output.replace(folder.to_str().unwrap(), ""))
-    });
-    outputs.collect()
+    let mut shell = wrapper("script");
+    shell.args(["--quiet", "--command", "bash ../page.sh", "/dev/null"]).current_dir(&work).stdin(Stdio::null());
+    shell.envs([("PATH", path.as_str()), ("HOME", directory.to_str().unwrap()), ("LC_ALL", "C.UTF-8")]);
+    shell.envs([("NO_COLOR", "1"), ("TERM", "dumb")]).env("CORPUS", corpus());
+    let mut screen = String::from_utf8_lossy(&shell.output().unwrap().stdout).replace("\r\n", "\n");
+    screen = screen.replace(directory.to_str().unwrap(), "");
+    for (name, stand_in) in DIRECTORIES.iter().zip(&stand_ins) {
+        screen = screen.replace(stand_in.path().to_str().unwrap(), name);
+    }
+
+    let finished_steps = screen.matches(STEP_END).count();
+    screen.split(STEP_END).enumerate().map(|(index, output)| (index < finished_steps, output.to_owned())).collect()
+}
+
+/// Picks an unused path in `/tmp` that is as long as `directory`, so that lines wrap as they do for the reader. The
+/// page creates the directory, and the result deletes it.
+fn stand_in(directory: &str) -> TempDir {
+    let name_length = directory.len() - "/tmp/".len();
+    let unused = tempfile::Builder::new().prefix("").rand_bytes(name_length).tempdir_in("/tmp").unwrap();
+    fs::remove_dir(unused.path()).unwrap();
+    unused
 }
 
 /// Whether `output` is what a page shows.
@@ -203,13 +220,18 @@ fn is_as_shown(output: &str, shown: &str) -> bool {
 #[test]
 fn commands_print_what_the_pages_show() {
     const TEST: &str = "commands_print_what_the_pages_show";
-    if !["bash", "gpg", "tar"].iter().all(|name| program(TEST, name)) {
+    if !["bash", "gpg", "script", "tar"].iter().all(|name| program(TEST, name)) {
         return;
     }
     let mut problems = String::new();
     let mut compared = 0;
+    // `VERITAR_PAGE=docs/rules.md` selects one page.
+    let selected = std::env::var("VERITAR_PAGE").ok();
     for page in pages() {
         let name = page.strip_prefix(root()).unwrap().display().to_string();
+        if selected.as_ref().is_some_and(|selected| *selected != name) {
+            continue;
+        }
         let steps = steps(&blocks(&fs::read_to_string(&page).unwrap()));
         let folder = scratch();
         let results = if steps.is_empty() { Vec::new() } else { run(&steps, folder.path()) };
@@ -229,7 +251,7 @@ fn commands_print_what_the_pages_show() {
         }
     }
     assert!(problems.is_empty(), "{problems}");
-    assert!(compared > 20, "only {compared} outputs compared");
+    assert!(selected.is_some() || compared > 20, "only {compared} outputs compared");
 }
 
 /// The arguments of each `veritar` in `text`, up to the end of the command.
@@ -260,8 +282,8 @@ fn mentioned(text: &str) -> Vec<Vec<String>> {
 fn all_options_in_the_pages_exist() {
     let mut commands: BTreeSet<(Vec<String>, String)> = BTreeSet::new();
     let span = Regex::new(r"`[^`]+`").unwrap();
-    // The page with all commands is written from their definitions.
-    for page in pages().into_iter().filter(|page| !page.ends_with("commands.md")) {
+    // These pages are generated, and `cli::help` checks the examples in the first.
+    for page in pages().into_iter().filter(|page| !page.ends_with("commands.md") && !page.ends_with("findings.md")) {
         let name = page.strip_prefix(root()).unwrap().display().to_string();
         for block in blocks(&fs::read_to_string(&page).unwrap()) {
             let is_text = block.info.is_empty();

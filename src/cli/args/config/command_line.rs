@@ -8,6 +8,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, Parser};
 
 use super::{Config, KEYS, LIMIT_ENV, SEVERITY_ENV, ValueKind, comma_separated_values, directories, variable};
+use crate::cli::args::help::with_command_groups;
 use crate::cli::terminal::exit::CliError;
 
 /// A command line as the user typed it, before the settings of configuration files are added.
@@ -20,7 +21,7 @@ pub(crate) struct TypedArgs<P> {
 
 impl<P: Parser> TypedArgs<P> {
     pub(crate) fn parse(arguments: Vec<OsString>) -> Result<Self, clap::Error> {
-        let mut definition = P::command();
+        let mut definition = with_command_groups(P::command());
         let matches = if has_empty_variables() {
             // `definition` must keep its variables, because they mark the options that configuration files can set.
             without_empty_variables(definition.clone()).try_get_matches_from(&arguments)?
@@ -128,6 +129,10 @@ impl Config {
                 match variable(&key.variable()) {
                     Some(list) if key.kind == ValueKind::Directories => {
                         directories(&list).into_iter().map(OsString::from).collect()
+                    }
+                    _ if key.kind == ValueKind::Flag => {
+                        let is_set = self.values(name).is_some_and(|values| values == ["true"]);
+                        return is_set.then(|| vec![OsString::from(format!("--{name}"))]);
                     }
                     _ => self.values(name).unwrap_or_default().iter().map(OsString::from).collect(),
                 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Limits, escaped_path};
+use veritar_core::{Limits, escaped_path, parse_duration};
 use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in, parse_toml};
 use veritar_verify::SeverityOverrides;
 
@@ -46,6 +46,7 @@ fn values_as_text(table: &mut TableReader<'_>, key: &Key) -> Option<Vec<Spanned<
     }
     let text = match key.kind {
         ValueKind::Number(_) => table.number(key.name)?.map(|number| number.to_string()),
+        ValueKind::Flag => table.located_boolean(key.name)?.map(|flag| flag.to_string()),
         _ => table.string(key.name)?,
     };
     Some(vec![text])
@@ -68,8 +69,14 @@ impl ValueKind {
     /// Returns a description of the valid values if `text` is invalid, and `None` if it is valid.
     pub(super) fn expected_if_invalid(&self, text: &str) -> Option<String> {
         let (is_valid, expected) = match self {
-            Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, both with a comma, or none".to_owned()),
+            Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, \"sha256,blake3\" or none".to_owned()),
             Self::Files | Self::Directories | Self::Rules => (!text.is_empty(), "a name".to_owned()),
+            // A number without a unit is refused, because a reader of the file could not tell that it means days.
+            Self::Duration => {
+                let has_unit = text.ends_with(char::is_alphabetic);
+                (has_unit && parse_duration(text).is_some(), "a duration such as \"26h\" or \"8d\"".to_owned())
+            }
+            Self::Flag => (["true", "false"].contains(&text), "true or false".to_owned()),
             Self::Number(range) => {
                 let is_valid = text.parse().is_ok_and(|number| range.contains(&number));
                 (is_valid, format!("a number from {} to {}", range.start(), range.end()))

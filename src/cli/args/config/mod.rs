@@ -59,6 +59,10 @@ enum ValueKind {
     Files,
     /// Directories, relative like files. The environment variable separates them with colons, as `PATH` does.
     Directories,
+    /// A duration such as `26h`.
+    Duration,
+    /// `true` or `false`, for an option without a value.
+    Flag,
     Number(RangeInclusive<usize>),
     /// A percentage of the archive's size, or `none`.
     Redundancy,
@@ -77,9 +81,11 @@ impl ValueKind {
 
 /// All keys, in alphabetical order.
 const KEYS: &[Key] = &[
+    Key { name: "allow-unknown", kind: ValueKind::Flag, default: &["false"] },
     Key { name: "archive-hash", kind: ValueKind::Digests, default: &[] },
     Key { name: "fail-on", kind: ValueKind::Word(["error", "warning"]), default: &["error"] },
     Key { name: "hash", kind: ValueKind::Digests, default: &["sha256"] },
+    Key { name: "max-age", kind: ValueKind::Duration, default: &[] },
     Key { name: "passphrase-file", kind: ValueKind::Files, default: &[] },
     Key { name: "redundancy", kind: ValueKind::Redundancy, default: &["none"] },
     Key { name: "rules", kind: ValueKind::Rules, default: &["auto"] },
@@ -183,7 +189,7 @@ fn user_config_path() -> Option<PathBuf> {
     // After `su` or in a container, `HOME` may be the directory of another user.
     if std::fs::metadata(&path).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
         let path = escaped_path(&path);
-        output::print_warning(&format!("{path} is ignored: its folder is closed to this user; check HOME"));
+        output::print_warning(&format!("{path} is ignored because this user cannot open its directory; check HOME"));
         return None;
     }
     Some(path)

@@ -27,7 +27,7 @@ pub(crate) fn check_environment() -> Result<(), CliError> {
 
 /// Writes every setting with its value and its origin.
 pub(crate) fn show(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
-    writeln!(out, "# Flags take precedence over all of this. Files, by precedence:")?;
+    writeln!(out, "# Command-line options override these settings. Configuration files, in order of precedence:")?;
     for (path, was_found) in &config.searched {
         let found = if *was_found { "read" } else { "not found" };
         writeln!(out, "#   {} ({found})", escaped_path(path))?;
@@ -46,7 +46,11 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
                 write_row(out, key.name, &threads.to_string(), "default: number of processors")?;
                 continue;
             }
-            (ValueKind::Number(_), Some(number)) => number.clone(),
+            (ValueKind::Number(_) | ValueKind::Flag, Some(literal)) => literal.clone(),
+            (ValueKind::Duration, None) => {
+                writeln!(out, "# {} is not set", key.name)?;
+                continue;
+            }
             // Digests of the archive file default to those of the members.
             (ValueKind::Digests, None) => {
                 let text = quoted(&member_digests(config))?;

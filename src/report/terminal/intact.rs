@@ -1,0 +1,234 @@
+//! Writes the short report on an intact archive: the verdict, what was checked, and what was not.
+//!
+//! ```text
+//! PASS ucp.tar.gpg: no problems found
+//!   checked      OpenPGP integrity, 27 tar members, content of 23 files
+//!   rules        ucp-3.2 (UCP / MKE manager backup)
+//!   not checked  whether a restore succeeds
+//! ```
+
+use std::io;
+
+use anstyle::Style;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
+use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
+use veritar_verify::{Integrity, Layer, Outcome};
+
+use crate::prose::{TextWriter, columns, wrapped_lines};
+use crate::text::{DIMMED, RESTORE_ADVICE, YELLOW, has_no_checksums, styled_verdict};
+
+/// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
+const USUAL_WIDTH: usize = 80;
+
+/// The most lines that follow the verdict on an archive that passes.
+const PASS_LINES: usize = 5;
+
+/// The name of the archive is never shortened to fewer characters than this.
+const MIN_NAME_COLUMNS: usize = 20;
+
+pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    let warnings = warnings(outcome);
+    let result = match warnings.len() {
+        0 => "no problems found".to_owned(),
+        count => format!("{} (see --verbose)", counted(count, "warning")),
+    };
+    write_verdict(out, outcome, &result)?;
+
+    let mut rows = vec![Row::new("checked", &checked(outcome))];
+    let rule_sets = rule_sets(outcome);
+    if !rule_sets.is_empty() {
+        rows.push(Row::new("rules", &rule_sets));
+    }
+    if !outcome.relaxed.is_empty() {
+        let settings: Vec<String> = outcome.relaxed.iter().map(|setting| escaped_message(setting)).collect();
+        rows.push(Row { style: YELLOW, ..Row::new("relaxed", &settings) });
+    }
+    let mut not_checked = not_checked(outcome);
+    not_checked.push("whether a restore succeeds".to_owned());
+    rows.push(Row::new("not checked", &not_checked));
+
+    // One complete warning is more useful than the beginnings of several, so each gets two lines before the next one.
+    let mut free_lines = PASS_LINES.saturating_sub(rows.len());
+    let advice = outcome
+        .findings
+        .iter()
+        .filter(|finding| finding.severity == Severity::Info && RESTORE_ADVICE.contains(&finding.code));
+    let mut extra_rows: Vec<Row> = warnings.into_iter().chain(advice).take(PASS_LINES).map(Row::of_finding).collect();
+    extra_rows.extend(not_included(outcome));
+    for mut row in extra_rows {
+        if free_lines == 0 {
+            break;
+        }
+        row.max_lines = row.lines(USUAL_WIDTH).len().min(2).min(free_lines);
+        free_lines -= row.max_lines;
+        rows.push(row);
+    }
+    write_rows(out, rows, free_lines)
+}
+
+/// Returns the text after the verdict on an intact archive that no rules match.
+pub(crate) fn unknown_result(outcome: &Outcome) -> String {
+    match warnings(outcome).len() {
+        0 => "intact, but no rules match it".to_owned(),
+        count => format!("intact ({}), but no rules match it", counted(count, "warning")),
+    }
+}
+
+pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    write_verdict(out, outcome, &unknown_result(outcome))?;
+
+    let rows = vec![Row::new("checked", &checked(outcome)), Row::new("not checked", &not_checked(outcome))];
+    // The rows get no further lines, because the caller adds two with the next step.
+    write_rows(out, rows, 0)
+}
+
+fn warnings(outcome: &Outcome) -> Vec<&Finding> {
+    outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).collect()
+}
+
+/// Writes the first line. If it is too long, the beginning of the archive's path is left out.
+fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> io::Result<()> {
+    let verdict = styled_verdict(outcome.verdict.into());
+    let other_columns = columns(&format!("{verdict} : {result}"));
+    let room = out.width().unwrap_or(USUAL_WIDTH).saturating_sub(other_columns).max(MIN_NAME_COLUMNS);
+
+    let mut name = escaped(outcome.source.as_bytes()).to_string();
+    let length = name.chars().count();
+    if length > room {
+        name = std::iter::once('…').chain(name.chars().skip(length - room + 1)).collect();
+    }
+    out.headline(&format!("{verdict} {name}: "), result)
+}
+
+/// Lists the checks that were made, the strongest evidence first.
+fn checked(outcome: &Outcome) -> Vec<String> {
+    let mut checks = Vec::new();
+    if outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD) {
+        checks.push("signature".to_owned());
+    }
+    for comparison in outcome.compared.iter().filter(|comparison| comparison.agrees == Some(true)) {
+        checks.push(compared_with(&comparison.with, &outcome.source));
+    }
+    checks.extend(outcome.layers.iter().filter_map(|layer| layer_check(layer, outcome)));
+    if let Some(counts) = outcome.content_counts().filter(|counts| counts.checked > 0) {
+        checks.push(format!("content of {}", counted(counts.checked, "file")));
+    }
+    checks
+}
+
+/// Names a file that the archive was compared with. `backup.tar.sha256` is shortened to `.sha256 file`.
+fn compared_with(path: &str, archive: &str) -> String {
+    let file_name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
+    let name = file_name(path);
+    match name.strip_prefix(&file_name(archive)) {
+        Some(".manifest.json") => "receipt".to_owned(),
+        Some(suffix) if suffix.starts_with('.') => format!("{} file", escaped_short(suffix.as_bytes())),
+        _ => escaped_short(name.as_bytes()),
+    }
+}
+
+fn layer_check(layer: &Layer, outcome: &Outcome) -> Option<String> {
+    match (layer.format, layer.integrity) {
+        ("openpgp", Some(Integrity::Verified)) => Some("OpenPGP integrity".to_owned()),
+        (format, Some(Integrity::Verified)) => Some(format!("{format} checksum")),
+        (format @ ("tar" | "cpio"), None) => Some(counted(outcome.inventory.entries, &format!("{format} member"))),
+        ("folder", None) => Some(format!("{} in the directory", counted(outcome.inventory.files, "file"))),
+        _ => None,
+    }
+}
+
+/// Lists the rule sets that say what the archive must contain.
+fn rule_sets(outcome: &Outcome) -> Vec<String> {
+    let mut names = Vec::new();
+    for applied in outcome.rules.iter().filter(|applied| applied.id != ARCHIVE_ONLY) {
+        let name = format!("{} ({})", applied.id, escaped(applied.title.as_bytes()));
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+/// Lists what the verdict does not cover, the most important first.
+fn not_checked(outcome: &Outcome) -> Vec<String> {
+    let mut gaps = Vec::new();
+    if rule_sets(outcome).is_empty() {
+        gaps.push("whether files are missing".to_owned());
+    }
+    if has_no_checksums(outcome) {
+        gaps.push("changed bytes (tar has no checksums)".to_owned());
+    }
+    if let Some(counts) = outcome.content_counts().filter(|counts| counts.not_checked > 0) {
+        gaps.push(format!("content of {}", counted(counts.not_checked, "file")));
+    }
+    if outcome.findings.iter().any(|finding| *finding.code == code::IMAGE_NOT_UNPACKED) {
+        gaps.push("the inside of some image layers".to_owned());
+    }
+    for comparison in outcome.compared.iter().filter(|comparison| comparison.agrees.is_none()) {
+        gaps.push(compared_with(&comparison.with, &outcome.source));
+    }
+    gaps
+}
+
+/// Describes the data that this kind of backup never contains.
+fn not_included(outcome: &Outcome) -> Option<Row> {
+    let count = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign).count();
+    let text = format!("{} of data that such backups omit (see --verbose)", counted(count, "kind"));
+    (count > 0).then(|| Row::new("not included", &[text]))
+}
+
+/// A label and its text.
+struct Row {
+    label: &'static str,
+    style: Style,
+    text: String,
+    /// A longer text is truncated.
+    max_lines: usize,
+}
+
+impl Row {
+    fn new(label: &'static str, items: &[String]) -> Self {
+        Self { label, style: DIMMED, text: items.join(", "), max_lines: 1 }
+    }
+
+    fn of_finding(finding: &Finding) -> Self {
+        let mut text = escaped_message(&finding.message);
+        if let Some(member) = &finding.location.entry {
+            text = format!("{}: {text}", escaped_short(member));
+        }
+        let (label, style) = if finding.severity == Severity::Warning { ("warning", YELLOW) } else { ("note", DIMMED) };
+        Self { label, style, text, max_lines: 1 }
+    }
+
+    fn lines(&self, width: usize) -> Vec<String> {
+        let Self { label, style, .. } = self;
+        wrapped_lines(&format!("  {style}{label:<12}{style:#} "), &self.text, width)
+    }
+}
+
+/// Writes the rows, and gives `free_lines` more lines to those that need them, beginning with the last row.
+fn write_rows(out: &mut dyn TextWriter, mut rows: Vec<Row>, mut free_lines: usize) -> io::Result<()> {
+    let width = out.width().unwrap_or(USUAL_WIDTH);
+    for row in rows.iter_mut().rev() {
+        let missing_lines = row.lines(width.max(USUAL_WIDTH)).len().saturating_sub(row.max_lines);
+        let granted = missing_lines.min(free_lines);
+        row.max_lines += granted;
+        free_lines -= granted;
+    }
+
+    for row in &rows {
+        let max_lines = row.max_lines * USUAL_WIDTH.div_ceil(width.max(1));
+        let mut lines = row.lines(width);
+        let is_truncated = lines.len() > max_lines;
+        lines.truncate(max_lines);
+        if is_truncated && let Some(last) = lines.last_mut() {
+            if columns(last) >= width {
+                last.pop();
+            }
+            last.push('…');
+        }
+        writeln!(out, "{}", lines.join("\n"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,30 @@
+//! Writes the short reports that a terminal shows. `--verbose`, a pipe and a file get the full report of `text.rs`.
+
+mod intact;
+mod problems;
+
+use std::io;
+
+use veritar_verify::{Outcome, Verdict};
+
+use crate::prose::TextWriter;
+use crate::text::lacks_only_rules;
+
+pub(crate) use intact::unknown_result;
+pub(crate) use problems::write_problems;
+
+/// Whether `out` gets the short reports.
+pub(crate) fn is_short(out: &dyn TextWriter, verbose: bool) -> bool {
+    out.width().is_some() && !verbose
+}
+
+/// Writes the short report on one archive.
+pub(crate) fn write_short_report(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    if outcome.verdict == Verdict::Pass {
+        intact::write_pass(out, outcome)
+    } else if outcome.verdict == Verdict::Inconclusive && lacks_only_rules(outcome) {
+        intact::write_unknown(out, outcome)
+    } else {
+        write_problems(out, outcome)
+    }
+}

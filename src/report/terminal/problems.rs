@@ -1,0 +1,104 @@
+//! Writes the short report on an archive that does not pass: the cause, the place and the next step, once each.
+//!
+//! ```text
+//! FAIL shop.tar.gz: 1 error
+//! error[gzip/truncated] …
+//!       at byte 30000 of the gzip data, in member shop/db.sql
+//!      why …
+//!      fix …
+//! ```
+
+use std::io;
+
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
+use veritar_verify::Outcome;
+
+use crate::cause::{first_damage, follows_from};
+use crate::prose::TextWriter;
+use crate::text::{DIMMED, NO_FIX, deciding_finding, label, location, styled_verdict, write_location, write_message};
+
+/// The most findings that are shown for one archive.
+const MAX_SHOWN: usize = 10;
+
+/// The most findings that are shown with the same code.
+const MAX_ALIKE: usize = 3;
+
+pub(crate) fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    // With `--fail-on warning`, the problems can be warnings.
+    let severity = deciding_finding(outcome).map_or(Severity::Error, |finding| finding.severity);
+    let cause = first_damage(outcome);
+    let is_symptom = |finding: &Finding| cause.is_some_and(|cause| follows_from(finding, cause, outcome));
+    let (symptoms, mut problems): (Vec<&Finding>, Vec<&Finding>) =
+        outcome.findings.iter().filter(|finding| finding.severity == severity).partition(|finding| is_symptom(finding));
+
+    // The cause comes first, and errors that leave the verdict open come last.
+    let is_cause = |finding: &Finding| cause.is_some_and(|cause| std::ptr::eq(cause, finding));
+    problems.sort_by_key(|finding| (!is_cause(finding), finding.code.on_error == OnError::Inconclusive));
+
+    let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()));
+    let relaxed = if outcome.relaxed.is_empty() { "" } else { "; settings relaxed the checks" };
+    out.headline(&subject, &format!("{}{relaxed}", counted(problems.len(), severity.as_str())))?;
+
+    let mut shown = select(&problems);
+    shown.extend(outcome.findings.iter().filter(|finding| is_about_repair(finding) && finding.severity < severity));
+    let mut explanations = Explanations::default();
+    for finding in &shown {
+        write_message(out, finding)?;
+        let mut place = location(finding, outcome);
+        if is_cause(finding) {
+            add_affected_member(&mut place, finding, &symptoms);
+        }
+        write_location(out, &place)?;
+        explanations.write_new(out, finding)?;
+    }
+
+    let unrelated = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info && !is_symptom(finding));
+    match unrelated.count().saturating_sub(shown.len()) {
+        0 => Ok(()),
+        more => writeln!(out, "{DIMMED}--verbose shows {}{DIMMED:#}", counted(more, "more finding")),
+    }
+}
+
+/// Selects the problems to show, so that many findings of one kind do not hide the other kinds.
+fn select<'a>(problems: &[&'a Finding]) -> Vec<&'a Finding> {
+    let mut selected: Vec<&Finding> = Vec::new();
+    for problem in problems {
+        let alike = selected.iter().filter(|finding| finding.code == problem.code).count();
+        if alike < MAX_ALIKE && selected.len() < MAX_SHOWN {
+            selected.push(problem);
+        }
+    }
+    selected
+}
+
+fn is_about_repair(finding: &Finding) -> bool {
+    [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code)
+}
+
+/// Damage to a layer only has an offset. The member that it hit is known from the damage to the container inside.
+fn add_affected_member(place: &mut String, cause: &Finding, symptoms: &[&Finding]) {
+    if cause.location.entry.is_some() || place.is_empty() {
+        return;
+    }
+    let truncation = symptoms.iter().find(|error| [&code::TAR_TRUNCATED, &code::CPIO_TRUNCATED].contains(&error.code));
+    if let Some(member) = truncation.and_then(|error| error.location.entry.as_ref()) {
+        place.push_str(&format!(", in member {}", escaped_short(member)));
+    }
+}
+
+/// Remembers the explanations that were written, so that each appears once.
+#[derive(Default)]
+struct Explanations<'a>(Vec<&'a str>);
+
+impl<'a> Explanations<'a> {
+    fn write_new(&mut self, out: &mut dyn TextWriter, finding: &'a Finding) -> io::Result<()> {
+        for (name, text) in [("why", finding.why()), ("fix", finding.fix())] {
+            if text != NO_FIX && !self.0.contains(&text) {
+                self.0.push(text);
+                out.prose(&label(name), &escaped_message(text))?;
+            }
+        }
+        Ok(())
+    }
+}
