@@ -62,11 +62,11 @@ pub struct Code {
     pub severity: Severity,
     /// The verdict that the finding causes if its severity is [`Severity::Error`].
     pub on_error: OnError,
-    /// A short statement of the problem.
+    /// A short statement of the problem, without a final period.
     pub title: &'static str,
-    /// The reason why the problem matters for a restore.
+    /// The reason why the problem matters for a restore, in full sentences.
     pub why: &'static str,
-    /// The next step that the user should take.
+    /// What the user should do, in full sentences. The most useful step comes first.
     pub fix: &'static str,
 }
 
@@ -120,1395 +120,1395 @@ codes! {
     // --- the file itself ---
     SOURCE_EMPTY = "source/empty", Error, Fail,
         "file is empty",
-        "the shell creates the file before the backup command runs; if the command fails, an empty file remains",
-        "check the exit status and error output of the backup command, then run it again";
+        "The shell creates the output file before the backup command runs. If the command fails, an empty file remains.",
+        "Check the exit status and error output of the backup command, then run it again.";
     SOURCE_UNRECOGNISED = "source/unrecognised", Error, Inconclusive,
         "unknown format",
-        "the first bytes match no supported format, so nothing was checked",
-        "check which command wrote the file and whether it is complete; if that command encrypted it, decrypt it and pipe the result to `veritar verify -`";
+        "The first bytes match no supported format, so nothing was checked.",
+        "Check which command wrote the file, and whether it finished. If the file is encrypted, decrypt it and pipe the result to `veritar verify -`.";
     SOURCE_OTHER_ARCHIVE = "source/other-archive", Error, Inconclusive,
-        "archive or image of an unsupported format",
-        "veritar does not read this format, so the content was not checked",
-        "test it with the program of its format; if a backup of another format is inside, unpack it and verify that; to leave such files out of a folder, use `--exclude`";
+        "unsupported archive or image format",
+        "veritar does not read this format, so the content was not checked.",
+        "Test the file with a program for its format, or unpack it and verify the backup inside. To skip such files in a directory, use `--exclude-path`.";
     SOURCE_NO_ARCHIVE = "source/no-archive", Error, Fail,
         "file is not an archive",
-        "another file was stored under the backup's name, or the wrong file was given; it contains no backup",
-        "find the file that the backup command wrote; if there is none, run the backup again";
+        "The file contains no backup. Either the wrong file was given, or another file was stored under the backup's name.",
+        "Find the file that the backup command wrote. If there is none, run the backup again.";
     SOURCE_DIGEST = "source/digest-mismatch", Error, Fail,
         "file differs from its recorded digest or size",
-        "the file was damaged or changed after its digest was recorded, or the record belongs to another file",
-        "get another copy; if the backup was replaced on purpose, write the record again";
+        "The file was damaged or changed after its digest was recorded, or the digest belongs to another file.",
+        "Get another copy. If the backup was replaced on purpose, record its new digest.";
     SOURCE_NOT_COMPARED = "source/not-compared", Warning, Inconclusive,
         "recorded digest cannot be read",
-        "the receipt or checksum file beside the archive is damaged or unreadable, so bit rot was not excluded",
-        "check the file's permissions and content, and write it again if it is damaged";
+        "The receipt or checksum file next to the archive is damaged or unreadable, so veritar cannot rule out that the archive has changed.",
+        "Check the permissions and content of that file. If it is damaged, create it again.";
     SOURCE_REPAIRABLE = "source/repairable", Warning, Inconclusive,
-        "the PAR2 files beside the archive suffice",
-        "they have a recovery block for each damaged block, so the original archive can be computed from them and the damaged file",
-        "run `veritar repair ARCHIVE --to FILE`; keep the damaged file and the PAR2 files until the new one has passed";
+        "PAR2 files can repair the archive",
+        "The PAR2 files next to the archive have a recovery block for each damaged block, so the original archive can be rebuilt.",
+        "Run `veritar repair ARCHIVE --to FILE`. Keep the damaged archive and the PAR2 files until the new file has passed.";
     SOURCE_NOT_REPAIRABLE = "source/not-repairable", Warning, Inconclusive,
-        "the PAR2 files beside the archive do not suffice",
-        "more blocks are damaged than they can replace, they are damaged themselves, or they were written after the damage",
-        "look for another copy of the archive or of the PAR2 files; without one, `veritar repair ARCHIVE --to FILE` saves what can still be read";
+        "PAR2 files cannot repair the archive",
+        "The PAR2 files next to the archive have too few recovery blocks, are damaged themselves, or were written after the damage.",
+        "Get another copy of the archive or the PAR2 files. If there is none, salvage what is readable with `veritar repair ARCHIVE --to FILE`.";
     SOURCE_CHANGED = "source/changed", Error, Inconclusive,
-        "folder is in use",
-        "a program writes to the folder, so its files may not fit each other, and problems may come from that alone",
-        "stop the program and verify the folder again, or verify a backup of it";
+        "directory is in use",
+        "A program is writing to the directory, so its files may be inconsistent with each other. This alone may explain other findings.",
+        "Stop the program and verify the directory again, or verify a backup of it.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Info, Inconclusive,
         "no digest of this archive is recorded",
-        "the receipt, checksum file or signature file does not cover this archive, so nothing was compared",
-        "if the file should cover this archive, create it again";
+        "The receipt, checksum file or signature file does not cover this archive, so nothing was compared.",
+        "If the file should cover this archive, create it again.";
     MANGLED_PAGE = "mangled/error-page", Error, Fail,
         "an HTML or XML error page was saved instead of the backup",
-        "a proxy, server or object store answered the download with an error, which was saved under the backup's name",
-        "read the page for the reason, then download again with a client that fails on HTTP errors (`curl --fail`)";
+        "A proxy, server or object store answered the download with an error, which was saved under the backup's name.",
+        "Read the page to find the cause. Then download the backup again with a client that fails on HTTP errors, such as `curl --fail`.";
     MANGLED_JSON = "mangled/json-message", Error, Fail,
         "a JSON message was saved instead of the backup",
-        "the API answered with a message, which was saved under the backup's name",
-        "read the message for the reason, then run the backup again and check the HTTP status";
+        "An API answered with a message, which was saved under the backup's name.",
+        "Read the message to find the cause. Then run the backup again and check the HTTP status.";
     MANGLED_LOG = "mangled/log-text", Error, Fail,
         "log text is mixed into the archive",
-        "standard error was redirected into the archive (`2>&1`), or the log driver was read instead of the output; this shifts the headers, so readers do not find them",
-        "run the backup again with standard error kept separate and `--log-driver none`; if the message says that an archive follows the text, removing the text recovers it";
+        "Standard error was redirected into the archive (`2>&1`), or the backup was read from Docker's log driver. The text shifts the headers, so programs cannot find them.",
+        "Run the backup again without `2>&1`, and with `--log-driver none` for Docker. If an archive follows the text, you can recover it by removing the text.";
     MANGLED_DOCKER_STREAM = "mangled/docker-stream", Error, Fail,
-        "raw stream of Docker's attach or logs API",
-        "each chunk has an 8-byte frame header, so no tar reader finds its headers; the archive's bytes are all there",
-        "run the backup with the docker client, or remove the frame headers: a stream number (keep 1, drop 2), three zeros and a big-endian length";
+        "file is a raw stream of Docker's attach or logs API",
+        "The data is all there, but tar programs cannot read it because each chunk has an 8-byte frame header. The header consists of a stream number, three zeros and a big-endian length.",
+        "Run the backup again with the docker client. To recover this file, join the content of the frames of stream 1, and drop those of stream 2.";
     MANGLED_NEWLINES = "mangled/newlines", Error, Fail,
         "line feeds were converted to CR LF",
-        "the backup went through a terminal (`docker run -t`) or a text-mode transfer: each byte 0x0A became two, which shifts headers and corrupts binary members",
-        "run the backup again without `-t`, or transfer it in binary mode. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. Each byte 0x0A became two bytes, which shifts headers and corrupts binary members.",
+        "Run the backup again without `-t`, or transfer it in binary mode. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_RETURNS = "mangled/carriage-returns", Error, Fail,
         "carriage returns were removed",
-        "a text-mode transfer (FTP ASCII, `dos2unix`, `tr`) removed them, and their positions cannot be recovered",
-        "transfer the file again in binary mode";
+        "A text-mode transfer (FTP ASCII, `dos2unix`, `tr`) removed the carriage returns, and their positions cannot be recovered.",
+        "Transfer the file again in binary mode.";
     MANGLED_CURL = "mangled/curl-data", Error, Fail,
         "NUL, LF and CR bytes were removed, as `curl --data` does",
-        "`curl --data @FILE` (`-d @FILE`) sends a file as text, without these bytes and in some versions without what follows them in a line; they cannot be recovered",
-        "upload the original again with `curl --data-binary @FILE` or `curl --upload-file FILE`";
+        "`curl --data @FILE` (`-d @FILE`) sends a file as text and removes these bytes. Some versions also remove the rest of the line. The bytes cannot be recovered.",
+        "Upload the original again with `curl --data-binary @FILE` or `curl --upload-file FILE`.";
     MANGLED_ENCODING = "mangled/text-encoding", Error, Fail,
         "bytes were converted to another text encoding",
-        "`>` in Windows PowerShell writes UTF-16, and programs that expect text convert or replace bytes: no restore reads the result",
-        "if the message names a command that restores the archive, run it on a copy. Otherwise run the backup again and let the program write the file itself (`--output FILE`), or redirect in cmd.exe or in PowerShell 7.4 or later";
+        "The `>` operator of Windows PowerShell writes UTF-16, and programs that expect text convert or replace bytes. The result cannot be restored. Redirection is safe in cmd.exe and in PowerShell 7.4 or later.",
+        "Run the backup again, and let the program write the file itself (`--output FILE`). If the message gives a command that undoes the conversion, run it on a copy.";
     MANGLED_SWAPPED = "mangled/swapped-bytes", Error, Inconclusive,
         "each pair of bytes is swapped",
-        "some old tape drives and machines with another byte order do this, and no restore reads the archive in this form",
-        "write a corrected copy with `veritar repair ARCHIVE --to FILE` or `dd conv=swab if=ARCHIVE of=FILE`, and verify that";
+        "Some old tape drives, and machines with a different byte order, swap bytes. The archive cannot be restored in this form.",
+        "Write a corrected copy with `veritar repair ARCHIVE --to FILE` or `dd conv=swab if=ARCHIVE of=FILE`, then verify the copy.";
     MANGLED_BASE64 = "mangled/base64", Error, Inconclusive,
         "archive is base64-encoded",
-        "no restore reads it in this form; an API or secret store returned it as text",
-        "decode it and pipe the result to `veritar verify -`";
+        "An API or secret store returned the archive as text. It cannot be restored in this form.",
+        "Decode the file and pipe the result to `veritar verify -`.";
     MANGLED_HTTP = "mangled/http-response", Error, Fail,
         "HTTP response was saved with its headers",
-        "the headers precede the archive (`curl --include`), so no reader finds its start",
-        "download again without the headers, or cut off everything before the archive's first byte if the message names it";
+        "The HTTP headers come before the archive (`curl --include`), so programs cannot find its start.",
+        "Download the backup again without the headers, or remove them with the command in the message.";
     MANGLED_POINTER = "mangled/git-lfs-pointer", Error, Fail,
         "file is a Git LFS pointer, not the backup",
-        "the repository was cloned without its large files; the backup is on the LFS server if it still exists",
-        "fetch it with `git lfs pull`, then verify again";
+        "The repository was cloned without its large files. If the backup still exists, it is on the LFS server.",
+        "Run `git lfs pull`, then verify the file again.";
     MANGLED_ZEROS = "mangled/zeros", Error, Fail,
         "zeros where data is expected",
-        "the file was created at its full size but not filled, or the system lost pages of it: disk full, crash before the data was written, sparse copy, failing disk",
-        "get another copy; check the system log for the time the file was written, and the disk. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The file has its full size, but part of its data was never written or was lost. Typical causes are a full disk, a crash, a sparse copy and a failing disk. The system log may show which it was.",
+        "Get another copy, and check the disk. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_OPENSSL = "mangled/openssl-enc", Error, Inconclusive,
         "file was written by `openssl enc`",
-        "this format names neither cipher nor key derivation and has no integrity check, so veritar does not read it",
-        "decrypt it with your site's command (`openssl enc -d …`) and pipe the result to `veritar verify -`. MOSK writes two files: `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.dek -out key` asks for the passphrase of the key that `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.encrypted -pass file:key` needs";
+        "veritar cannot read this format, because it records neither the cipher nor the key derivation, and has no integrity check. MOSK writes two such files. Decrypt its key with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.dek -out key`, which asks for the passphrase, and then its backup with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.encrypted -pass file:key`.",
+        "Decrypt the file with your usual `openssl enc -d` command, and pipe the result to `veritar verify -`.";
     WRAPPER_UNSUPPORTED = "wrapper/unsupported", Error, Inconclusive,
         "compression or encryption format is not supported",
-        "the format was recognised, but its content was not checked",
-        "unpack it with its own tool and pipe the result to `veritar verify -`";
+        "veritar recognises the format but cannot read it, so the content was not checked.",
+        "Unpack the file with a program for its format, and pipe the result to `veritar verify -`.";
     WRAPPER_SUFFIX = "wrapper/suffix", Info, Fail,
         "file name suffix does not match the content",
-        "scripts that trust the suffix call the wrong tool during a restore",
-        "rename the file, or use tools that detect the format";
+        "A restore script that relies on the suffix will call the wrong tool.",
+        "Rename the file, or use tools that detect the format.";
 
     // --- limits ---
     LIMIT_REACHED = "limit/reached", Error, Inconclusive,
         "a safety limit was reached",
-        "reading stopped there, and nothing after it was checked; hostile archives exceed limits, and so do a few honest ones",
-        "if you trust the archive, raise the limit named in the message with `--limit NAME=VALUE`";
+        "veritar stopped reading at the limit, and checked nothing after that point. The limits protect against malicious archives, but a few legitimate ones exceed them too.",
+        "If you trust the archive, raise the limit named in the message with `--limit NAME=VALUE`.";
     LIMIT_FINDINGS = "limit/findings", Info, Fail,
         "further findings with this code are not listed",
-        "a damaged archive can repeat the same finding a million times",
-        "list more with `--limit findings-per-code=N`";
+        "A damaged archive can repeat the same finding a million times.",
+        "To list more, use `--limit findings-per-code=N`.";
 
     // --- archives inside archives ---
     NESTED_CONTAINER = "nested/container", Info, Fail,
-        "archive was read for the archive inside it",
-        "its own format and integrity were checked to the end, but no rule set was applied to its other members",
-        "verify it without `--inside` too if it is a backup itself";
+        "outer archive was only checked for damage",
+        "The outer archive was read to its end and checked for damage, but no rule set was applied to its other members.",
+        "If the outer archive is a backup itself, also verify it without `--inside`.";
     NESTED_MISSING = "nested/member-missing", Error, Fail,
-        "no archive under the name given with `--inside`",
-        "nothing was verified in its place",
-        "list the members with `veritar list`; in a damaged archive the member may come after the damage";
+        "archive given with `--inside` was not found",
+        "No archive has this name, so none was verified. If the outer archive is damaged, the member may come after the damage.",
+        "Look up the member's name with `veritar list`.";
     NESTED_TWICE = "nested/member-twice", Error, Fail,
         "member given with `--inside` is replaced by a later member",
-        "the first one was read, but a restore keeps the last one, which may have another name and come through a link",
-        "extract the archive into an empty directory and verify the file there; find out why there are several";
+        "veritar read the first member, but a restore keeps the last one. That member may have a different name and reach the same path through a link.",
+        "Extract the archive into an empty directory, and verify the file there. Then find out why it was stored more than once.";
     NESTED_INCOMPLETE = "nested/incomplete", Error, Fail,
-        "archive inside the archive is incomplete",
-        "it is intact but lacks members that its program should have packed, so a restore would miss data",
-        "list it with `veritar list --inside MEMBER`, compare it with a good one, and run the backup again";
+        "inner archive is incomplete",
+        "The inner archive is intact, but lacks members that it should contain. Data would be missing after a restore.",
+        "Run the backup again. To see what is missing, compare the output of `veritar list --inside MEMBER` with that of a good backup.";
 
     // --- gzip ---
     GZIP_TRUNCATED = "gzip/truncated", Error, Fail,
         "gzip stream is truncated",
-        "the disk was full, the transfer was interrupted, or the writer was killed; the rest of the data is missing",
-        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The end of the data is missing. The disk was full, a transfer was interrupted, or the program that wrote the file was killed.",
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_CORRUPT = "gzip/corrupt", Error, Fail,
         "gzip data is corrupt",
-        "bytes changed after the archive was written; everything from this point on is lost",
-        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "Bytes changed after the archive was written, and nothing after this point can be read normally. If all copies have the same damage, the storage may be faulty.",
+        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_CHECKSUM = "gzip/checksum", Error, Fail,
         "gzip CRC-32 mismatch",
-        "bytes changed after the archive was written, but it still decompresses: members look intact and are not",
-        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "Bytes changed after the archive was written. It still decompresses, so damaged members look intact. If all copies have the same damage, the storage may be faulty.",
+        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_LENGTH = "gzip/length", Error, Fail,
         "gzip length mismatch",
-        "the decompressed size differs from the one in the trailer: data is missing or was added",
-        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The decompressed size differs from the size in the gzip trailer, so data was lost or added.",
+        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_HEADER = "gzip/header", Error, Fail,
         "invalid gzip header",
-        "reserved flags are set, or the header's CRC does not match: the header was changed",
-        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The header was changed. Either reserved flags are set, or its CRC does not match.",
+        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_MEMBERS = "gzip/members", Info, Fail,
         "several gzip members",
-        "appending to a .gz file and some parallel compressors produce this; a few readers stop after the first member",
-        "no action needed, unless the file should contain only one backup";
+        "Appending to a .gz file creates several members, and so do some parallel compressors. A few programs stop after the first member.",
+        "No action is needed unless the file should contain only one backup.";
     GZIP_TRAILING = "gzip/trailing-data", Error, Fail,
         "trailing data after the last gzip member",
-        "something was appended, or a transfer wrote too much; readers disagree on whether such a file is valid",
-        "find out what wrote the data, because it may be another backup. Keep the file as it is: `veritar repair ARCHIVE --to FILE` writes a copy with all that can be read";
+        "Something was appended to the file, or a transfer wrote too much. Programs disagree on whether such a file is valid.",
+        "Keep the file unchanged, and find out what wrote the data, which may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
     GZIP_PADDING = "gzip/padding", Info, Fail,
         "zero padding after the last gzip member",
-        "tapes and block devices pad to their block size, and gzip ignores it",
-        "no action needed";
+        "Tapes and block devices pad data to their block size. gzip ignores the padding.",
+        "No action is needed.";
 
     // --- zstd, xz, bzip2, lzip, lz4, compress ---
     COMPRESSED_TRUNCATED = "compressed/truncated", Error, Fail,
         "compressed data is truncated",
-        "the disk was full, the transfer was interrupted, or the writer was killed; the rest of the data is missing",
-        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The end of the data is missing. The disk was full, a transfer was interrupted, or the program that wrote the file was killed.",
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_CORRUPT = "compressed/corrupt", Error, Fail,
         "compressed data is corrupt",
-        "bytes changed after the archive was written; everything from this point on is lost",
-        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "Bytes changed after the archive was written, and nothing after this point can be read normally. If all copies have the same damage, the storage may be faulty.",
+        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_CHECKSUM = "compressed/checksum", Error, Fail,
         "checksum mismatch in compressed data",
-        "bytes changed after the archive was written, but it still decompresses: members look intact and are not",
-        "get another copy; if all copies are the same, check the storage they were written to. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "Bytes changed after the archive was written. It still decompresses, so damaged members look intact. If all copies have the same damage, the storage may be faulty.",
+        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_LENGTH = "compressed/length", Error, Fail,
         "length mismatch in compressed data",
-        "a stored length differs from the actual one: data is missing or was added, or the length itself was changed",
-        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "A stored length differs from the actual length. Data was lost or added, or the stored length was changed.",
+        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_TRAILING = "compressed/trailing-data", Error, Fail,
         "trailing data after the compressed data",
-        "something was appended, or a transfer wrote too much; some readers ignore it, others reject the whole file",
-        "find out what wrote the data, because it may be another backup. Keep the file as it is: `veritar repair ARCHIVE --to FILE` writes a copy with all that can be read";
+        "Something was appended to the file, or a transfer wrote too much. Some programs ignore the extra data, and others reject the file.",
+        "Keep the file unchanged, and find out what wrote the data, which may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
     COMPRESSED_ZEROS = "compressed/zeros", Warning, Fail,
         "long run of zeros between or after compressed streams",
-        "decompressors skip zeros as padding, but these do not fill a record, so a crash or a full disk may have left them in place of a stream",
-        "compare the file with another copy, or check that the content is complete";
+        "Decompressors skip zeros as padding, but these zeros do not pad the file to a record boundary. A crash or a full disk may have left them in place of a stream.",
+        "Compare the file with another copy, or check that the content is complete.";
     COMPRESSED_PADDING = "compressed/padding", Info, Fail,
         "zero padding after the compressed data",
-        "tapes and block devices pad to their block size, and xz allows it; it is a warning where the format's own program exits with an error after decompressing everything",
-        "no action needed; if it is a warning and a script relies on the exit code, give that script a copy without the zeros: `head -c OFFSET ARCHIVE > FILE`";
+        "Tapes and block devices pad data to their block size, and xz allows padding. The finding is a warning if the format's own program decompresses everything but then exits with an error.",
+        "No action is needed unless a script relies on the decompressor's exit code. In that case, make a copy without the zeros with `head -c OFFSET ARCHIVE > FILE`.";
     COMPRESSED_MEMBERS = "compressed/members", Info, Fail,
         "several compressed streams",
-        "appending to a compressed file and most parallel compressors produce this; a few readers stop after the first stream",
-        "no action needed, unless the file should contain only one backup";
+        "Appending to a compressed file creates several streams, and so do most parallel compressors. A few programs stop after the first stream.",
+        "No action is needed unless the file should contain only one backup.";
     COMPRESSED_SKIPPED = "compressed/skippable-frame", Info, Fail,
-        "skippable frame between the compressed data",
-        "parallel compressors and seekable files keep their index there; readers ignore its content",
-        "no action needed";
+        "skippable frame in the compressed data",
+        "Parallel compressors and seekable files store their index in such frames. Decompressors ignore them.",
+        "No action is needed.";
     COMPRESSED_NO_CHECK = "compressed/no-check", Warning, Fail,
         "compressed data has no checksum",
-        "a changed byte can decompress to other data without an error, and in some formats truncation goes unnoticed",
-        "compress with a checksum (`zstd --check`, `xz --check=crc64`, `lz4` without `-l`; compress has none), or keep a digest of the file elsewhere";
+        "A changed byte can decompress to wrong data without an error. In some formats, truncation also goes unnoticed.",
+        "Compress with a checksum (`zstd --check`, `xz --check=crc64`, or `lz4` without `-l`), or keep a digest of the file elsewhere. `compress` has no checksum.";
     COMPRESSED_CHECK_UNKNOWN = "compressed/unknown-check", Error, Inconclusive,
         "unknown checksum type",
-        "everything was decompressed, but the checksum could not be verified",
-        "test the file with the program that wrote it";
+        "Everything was decompressed, but the checksum could not be verified.",
+        "Test the file with the program that wrote it.";
 
     // --- OpenPGP ---
     OPENPGP_PASSPHRASE_MISSING = "openpgp/passphrase-missing", Error, Inconclusive,
-        "archive is passphrase-encrypted; no passphrase given",
-        "its content was not checked",
-        "pass it with --passphrase-file, --passphrase-fd or --passphrase-command, or run veritar in a terminal, where it asks for it";
+        "archive is encrypted, and no passphrase was given",
+        "The content cannot be checked without the passphrase.",
+        "Give the passphrase with `--passphrase-file`, `--passphrase-fd` or `--passphrase-command`, or run veritar in a terminal to be asked for it.";
     OPENPGP_PASSPHRASE_WRONG = "openpgp/passphrase-wrong", Error, Inconclusive,
         "wrong passphrase",
-        "its content was not checked; if this is the passphrase kept for restores, the backup cannot be restored with it",
-        "check which passphrase was in use when the backup ran (`--passphrase-file` can be repeated, and each is tried), and that its file is in the same encoding (UTF-8, if it was typed in a terminal), without blanks or quotes around it, and with at most one newline";
+        "The content was not checked, and this passphrase cannot restore the backup. A passphrase file must have the original encoding (UTF-8, if it was typed in a terminal), no extra spaces or quotes, and at most one newline.",
+        "Use the passphrase that was current when the backup ran. To try several, repeat `--passphrase-file`.";
     OPENPGP_KEY_MISSING = "openpgp/key-missing", Error, Inconclusive,
         "archive is encrypted to a key that was not given",
-        "its content was not checked",
-        "pass the secret key with --secret-key; the message names the recipients";
+        "The content cannot be checked without the secret key.",
+        "Give the secret key of one of the listed recipients with `--secret-key`.";
     OPENPGP_TRUNCATED = "openpgp/truncated", Error, Fail,
         "OpenPGP message is truncated",
-        "data decrypted so far cannot be trusted, because the integrity check is at the very end",
-        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The data that was decrypted cannot be trusted, because the integrity check is in the missing end of the file.",
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_INTEGRITY = "openpgp/integrity", Error, Fail,
         "OpenPGP integrity check failed",
-        "the message was damaged or tampered with; it still decrypts to something that looks like a tar, but none of it can be trusted",
-        "get another copy; if all copies are the same, run the backup again and find out who could write to the storage. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The file was damaged, or someone with write access to the storage tampered with it. It may still decrypt to something that looks like a tar archive, but none of it can be trusted.",
+        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_NO_INTEGRITY = "openpgp/no-integrity", Error, Inconclusive,
         "encrypted message has no integrity protection",
-        "anyone who can write to the storage can change the content without the passphrase; gpg 2.0 (RHEL and CentOS 7) writes such messages by default",
-        "verify it with --allow-unauthenticated, which finds damage but no forgery; then decrypt it with `gpg --ignore-mdc-error`, and encrypt it again with a current gpg";
+        "Anyone who can write to the storage can change the content without knowing the passphrase. gpg 2.0 (RHEL and CentOS 7) writes such messages by default.",
+        "Use `--allow-unauthenticated`, which detects damage but not forgery. Then decrypt the file with `gpg --ignore-mdc-error`, and encrypt it again with a current gpg.";
     OPENPGP_MALFORMED = "openpgp/malformed", Error, Fail,
         "malformed OpenPGP message",
-        "no program writes such a sequence of packets: the file is damaged or was assembled by hand",
-        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "No program writes this sequence of packets, so the file is damaged or was assembled by hand.",
+        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_TRAILING = "openpgp/trailing-data", Error, Fail,
         "trailing data after the OpenPGP message",
-        "a second run appended to the file, or something else was added; other programs read only the first message",
-        "if the message has no other error, split the file at the given offset and verify each part separately";
+        "A second backup or other data was appended to the file. Other programs read only the first message.",
+        "If there is no other error, split the file at the reported offset and verify each part separately.";
     OPENPGP_UNSUPPORTED = "openpgp/unsupported", Error, Inconclusive,
         "unsupported OpenPGP feature",
-        "its content was not checked",
-        "decrypt it with the program that wrote it and pipe the result to `veritar verify -`";
+        "veritar cannot read this message, so its content was not checked.",
+        "Decrypt the file with the program that wrote it, and pipe the result to `veritar verify -`.";
     OPENPGP_NO_MESSAGE = "openpgp/no-message", Error, Fail,
         "OpenPGP file contains no encrypted or signed data",
-        "a key, a detached signature or a clear-signed text was stored instead of the backup",
-        "find the file it belongs to; for a signature, that is the one without `.sig` or `.asc`";
+        "A key, a detached signature or a clear-signed text was stored instead of the backup.",
+        "Find the backup that this file belongs to. For a signature, it is the file with the same name without `.sig` or `.asc`.";
     OPENPGP_SHORT_PARTIAL = "openpgp/short-partial", Info, Fail,
         "first partial chunk is shorter than 512 bytes",
-        "Go programs wrote such messages before March 2020; gpg reads them, some libraries refuse them",
-        "no action needed; restore with gpg or the product itself";
+        "Go programs wrote such messages before March 2020. gpg reads them, but some libraries reject them.",
+        "No action is needed if you restore with gpg or with the product itself.";
     OPENPGP_WEAK_S2K = "openpgp/weak-s2k", Warning, Fail,
         "weak key derivation",
-        "an attacker who has the file can try many passphrases per second, so a short passphrase does not protect it",
-        "use a long random passphrase, or encrypt the backup again with gpg's defaults";
+        "An attacker who has the file can try many passphrases per second, so a short passphrase does not protect it.",
+        "Use a long random passphrase, or encrypt the backup again with gpg's defaults.";
     OPENPGP_TEXT_MODE = "openpgp/text-mode", Info, Fail,
         "message is marked as text",
-        "gpg removes carriage returns when it decrypts such a message, and still exits with 0; the product's own restore does not",
-        "restore with the product itself, or decrypt with a program that keeps all bytes";
+        "When gpg decrypts such a message, it removes carriage returns and still exits with 0. The product's own restore keeps them.",
+        "Restore with the product itself, or decrypt with a program that keeps all bytes.";
     OPENPGP_SIGNATURE = "openpgp/signature", Info, Fail,
         "message is signed, but the signature was not checked",
-        "being able to decrypt a message does not show who wrote it; only a verified signature does",
-        "pass the signer's certificate with --certificate";
+        "Decrypting a message does not show who wrote it. Only a verified signature does.",
+        "Give the signer's certificate with `--certificate`.";
     OPENPGP_SIGNATURE_GOOD = "openpgp/signature-good", Info, Fail,
-        "valid signature by a given certificate",
-        "the holder of that key signed exactly this content",
-        "no action needed";
+        "valid signature from a trusted certificate",
+        "The owner of one of the given certificates signed exactly this content.",
+        "No action is needed.";
     OPENPGP_SIGNATURE_BAD = "openpgp/signature-bad", Error, Fail,
         "invalid signature",
-        "the content was changed after it was signed, or the signature belongs to another message",
-        "get another copy; if all copies are the same, find out who could write to the storage";
+        "The content was changed after it was signed, or the signature belongs to another message.",
+        "Get another copy. If all copies are the same, find out who has write access to the storage.";
     OPENPGP_SIGNATURE_DOUBTFUL = "openpgp/signature-doubtful", Error, Fail,
         "signature matches, but cannot be trusted",
-        "the key was expired or revoked when it signed, uses an algorithm that can be forged, or signed text whose line ends can be changed",
-        "ask the signer; if the given certificate is old, get the current one";
+        "The key was expired or revoked at the time of signing, the algorithm allows forgery, or it is a text signature that does not protect line endings.",
+        "Contact the signer. If your copy of the certificate is old, get the current one.";
     OPENPGP_SIGNATURE_UNKNOWN = "openpgp/signature-unknown", Warning, Fail,
         "signed by an unknown certificate",
-        "someone signed the content, but not with one of the given certificates",
-        "pass that signer's certificate with --certificate too, or find out who it is";
+        "Someone signed the content, but not with one of the given certificates.",
+        "Find out who the signer is. If you trust them, add their certificate with `--certificate`.";
     OPENPGP_SIGNATURE_UNSUPPORTED = "openpgp/signature-unsupported", Error, Inconclusive,
-        "signature by a given certificate cannot be computed",
-        "the key has an elliptic curve that veritar does not know, so nothing is known about the signature",
-        "verify the signature with `gpg --verify`, and the archive without --certificate";
+        "signature uses an unsupported algorithm",
+        "veritar does not support the elliptic curve of the key, so it could not check the signature.",
+        "Check the signature with `gpg --verify`, then verify the archive without `--certificate`.";
     OPENPGP_UNSIGNED = "openpgp/unsigned", Error, Fail,
-        "no valid signature by a given certificate",
-        "certificates were given, so a signature by one of them is required; an attacker may have removed or replaced it",
-        "if this backup should be signed, do not trust this copy; otherwise verify it without --certificate";
+        "no valid signature from a trusted certificate",
+        "When certificates are given, the archive must be signed with one of them. An attacker may have removed or replaced the signature.",
+        "If this backup should be signed, do not trust this copy. Otherwise, verify it without `--certificate`.";
     OPENPGP_NOT_ENCRYPTED = "openpgp/not-encrypted", Error, Fail,
         "archive should be encrypted, but is not",
-        "its name says so, and a passphrase or secret key was given; who replaces a backup by another one needs no passphrase if it is not encrypted",
-        "do not trust this copy, and find out who wrote it; if it is only signed, use --certificate; if it was never encrypted, verify it without a passphrase and secret key";
+        "The file name indicates encryption, and a passphrase or secret key was given. An attacker who does not know the passphrase may have replaced the backup with an unencrypted one.",
+        "Do not trust this copy until you know who wrote it. If it is only signed, use `--certificate`. If it was never encrypted, verify it without a passphrase or secret key.";
     OPENPGP_ARMOR_CHECKSUM = "openpgp/armor-checksum", Error, Fail,
         "ASCII armor checksum mismatch",
-        "the text was changed in transit; gpg exits with an error and may write nothing, so a restore can fail even if the content is undamaged",
-        "get another copy; if there is none, `veritar repair ARCHIVE --to FILE` writes one with a new checksum";
+        "The text was changed in transit. gpg exits with an error and may write nothing, so a restore can fail even if the content is intact.",
+        "Get another copy. If there is none, write one with a new checksum with `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_ARMOR_NO_CHECKSUM = "openpgp/armor-no-checksum", Info, Fail,
         "ASCII armor has no checksum",
-        "the standard allows this; gpg 2.2 writes the whole content, but may still exit with an error",
-        "no action needed; if gpg exits with an error, insert a line with a single `=` before the END line";
+        "The standard allows this. gpg 2.2 writes all of the content, but may still exit with an error.",
+        "No action is needed unless gpg exits with an error. In that case, insert a line with a single `=` before the END line.";
 
     OPENPGP_LEADING = "openpgp/leading-text", Warning, Fail,
         "text before the armored message",
-        "gpg skips it silently; it may be the error output of the backup command",
-        "read the text quoted in the message; run the backup again with standard error kept separate";
+        "The text may be the error output of the backup command. gpg skips it without a warning.",
+        "Read the quoted text, then run the backup again with standard error kept separate.";
     OPENPGP_SKIPPED = "openpgp/skipped-packet", Info, Fail,
         "unknown packet was skipped",
-        "readers must ignore such packets: they are for private use, or for features that are not needed to read the message",
-        "no action needed";
+        "Programs must ignore such packets. They are for private use, or for features that are not needed to read the message.",
+        "No action is needed.";
     OPENPGP_PADDING = "openpgp/padding", Info, Fail,
         "padding after the compressed data",
-        "Sequoia's `sq` hides the length of the content this way; readers ignore the padding",
-        "no action needed";
+        "Sequoia's `sq` adds padding to hide the length of the content. Programs ignore it.",
+        "No action is needed.";
 
     // --- tar ---
     TAR_TRUNCATED = "tar/truncated", Error, Fail,
         "archive is truncated inside a member",
-        "this member is incomplete, and all members after it are missing",
-        "copy the file again from its source, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "This member is incomplete, and all members after it are missing.",
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     TAR_NEXT_VOLUME = "tar/next-volume", Error, Inconclusive,
         "archive continues in another volume",
-        "`tar --multi-volume` wrote several files, and only all of them together can be restored: the others were not checked",
-        "keep all volumes, and check them together with `veritar list FIRST NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`";
+        "`tar --multi-volume` wrote several files, and a restore needs all of them. The other volumes were not checked.",
+        "Check all volumes together with `veritar list FIRST NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`, and keep all of them.";
     TAR_HEADER = "tar/header", Error, Fail,
         "invalid member header",
-        "the header's checksum does not match: it was changed, or bytes before it were added or removed; the start of the next member is unknown",
-        "get another copy, or run the backup again. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The header was changed, or bytes before it were added or removed. Its checksum does not match, so the start of the next member is unknown.",
+        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     TAR_END_MISSING = "tar/end-marker-missing", Warning, Fail,
         "no end-of-archive marker",
-        "an archive truncated exactly between two members looks like this, and every reader lists it without an error",
-        "compare the members with what the backup should contain; if in doubt, run the backup again and check its error output: a file of 8 GiB or more stops programs that write ustar, but not with `--format=posix`";
+        "The archive may be truncated exactly between two members, which tar programs do not report. One cause is a file of 8 GiB or more, which stops programs that write ustar. `--format=posix` avoids that.",
+        "Check that the archive has all the files you expect. If in doubt, run the backup again and read its error output.";
     TAR_END_SHORT = "tar/end-marker-short", Warning, Fail,
         "end-of-archive marker has one zero block instead of two",
-        "an archive truncated inside its end-of-archive marker looks like this; no member is missing for that reason alone",
-        "compare the file size with the original's";
+        "The archive may be truncated inside its end-of-archive marker. This alone does not mean that a member is missing.",
+        "Compare the file size with that of the original.";
     TAR_LONE_ZERO_BLOCK = "tar/lone-zero-block", Error, Fail,
         "single zero block between members",
-        "GNU tar, bsdtar and Python stop there, others continue: which members are restored depends on the program",
-        "list the archive with the program that will restore it, or create it again";
+        "GNU tar, bsdtar and Python stop at this block, but other programs continue. Which members are restored depends on the program.",
+        "List the archive with the program that will restore it, or create it again.";
     TAR_SECOND_ARCHIVE = "tar/second-archive", Error, Fail,
         "second archive after the end-of-archive marker",
-        "a second run appended to the file; readers stop at the first marker and restore the older backup",
-        "split the file at the given offset and verify each part separately; the last one is the newest";
+        "A second backup was appended to the file. tar programs stop at the first marker, so they restore the older backup.",
+        "Split the file at the reported offset, and verify each part separately. The last part is the newest.";
     TAR_INDEX = "tar/index", Info, Fail,
         "index after the end-of-archive marker",
-        "pixz appends a list of all members, to extract one without reading the others; tar programs ignore it",
-        "no action needed";
+        "pixz appends an index so that it can extract one member without reading the others. tar programs ignore it.",
+        "No action is needed.";
     TAR_TRAILING = "tar/trailing-data", Warning, Fail,
         "trailing data after the end-of-archive marker",
-        "no reader checks it, so its meaning is unknown",
-        "find out what wrote it, because it may be the rest of a member whose header is lost. Keep the file as it is: `veritar list --salvage` looks for further members";
+        "tar programs ignore this data. It may be the rest of a member whose header was lost.",
+        "Keep the file unchanged, and search it for more members with `veritar list --salvage`. Find out what wrote the data.";
     TAR_LONG_PADDING = "tar/long-padding", Warning, Fail,
         "more than 1 MiB of zeros after the end-of-archive marker",
-        "they may fill a very large tape record, but a crash or a full disk can also leave zeros in place of the last members",
-        "count the members with `veritar list`, and get another copy if some are missing";
+        "The zeros may be padding for a very large tape record. However, a crash or a full disk can also leave zeros in place of the last members.",
+        "Check the members with `veritar list`. If any are missing, get another copy.";
     TAR_ZEROS_AT_END = "tar/zeros-at-end", Error, Inconclusive,
         "many zeros after the end-of-archive marker",
-        "after a crash or on a full disk, a file can have its full size but zeros where its last members were; that looks like an early end",
-        "count the members (`veritar list`), and get another copy if some are missing; if it comes from a tape or disk and is whole, verify it without the zeros: `head -c OFFSET FILE | veritar verify -`";
+        "After a crash or on a full disk, a file can have its full size but contain zeros in place of its last members. The zeros look like the end of the archive. A copy of a tape or disk can also end in zeros.",
+        "Check the members with `veritar list`, and get another copy if any are missing. Otherwise, verify the archive without the zeros with `head -c OFFSET FILE | veritar verify -`.";
     TAR_PARTIAL_BLOCK = "tar/partial-block", Warning, Fail,
         "size after the end-of-archive marker is not a multiple of 512",
-        "every program writes whole blocks, so bytes were lost or added later, perhaps inside a member too; other readers do not notice",
-        "compare size and checksum with the original's; copy the file again in binary mode";
+        "tar programs write only full blocks, so bytes were lost or added later, possibly inside a member too. Other programs do not notice this.",
+        "Copy the file again in binary mode, and compare its size and checksum with those of the original.";
     TAR_PADDING = "tar/padding", Warning, Fail,
         "padding after a member is not zero",
-        "readers ignore it; some old writers leave uninitialised memory there, and hidden data would look the same",
-        "no action needed if the writer is known to do this";
+        "tar programs ignore the padding. Some old programs leave uninitialised memory there, but it could also be hidden data.",
+        "No action is needed if the program that wrote the archive is known to do this.";
     TAR_PAX_MALFORMED = "tar/pax-malformed", Error, Fail,
         "malformed pax extended header",
-        "readers interpret it differently, down to where the next member begins",
-        "create the archive again with another program";
+        "Programs interpret this header differently, and may even disagree on where the next member begins.",
+        "Create the archive again with a different program.";
     TAR_PAX_DUPLICATE = "tar/pax-duplicate", Warning, Fail,
         "duplicate key in a pax extended header",
-        "the last value counts by the standard, but some readers use the first",
-        "create the archive again with another program";
+        "The standard says that the last value applies, but some programs use the first.",
+        "Create the archive again with a different program.";
     TAR_PAX_DELETES = "tar/pax-empty-value", Warning, Fail,
         "empty value in a pax extended header",
-        "by the standard it deletes an earlier value, but readers disagree",
-        "create the archive again with another program";
+        "The standard says that an empty value deletes an earlier one, but not all programs follow it.",
+        "Create the archive again with a different program.";
     TAR_PAX_GLOBAL_NAMES = "tar/pax-global-names", Error, Fail,
         "global pax header sets a path, link target, size or sparse map",
-        "some readers apply it to every member, others ignore it",
-        "create the archive again with another program";
+        "Some programs apply the value to every member, and others ignore it.",
+        "Create the archive again with a different program.";
     TAR_PAX_SIZE = "tar/pax-size", Warning, Fail,
         "pax header and member header give different sizes",
-        "a reader that uses the wrong one takes payload for headers, which is a way to hide one archive in another",
-        "create the archive again with another program, unless the writer is known to do this for members over 8 GiB";
+        "A program that uses the wrong size reads file content as headers. This can be used to hide one archive in another.",
+        "Create the archive again with a different program, unless yours is known to do this for members over 8 GiB.";
     TAR_EXTENSION_REPEATED = "tar/extension-repeated", Error, Fail,
-        "contradicting extension headers before one member",
-        "readers disagree about which one counts",
-        "create the archive again with another program";
+        "conflicting extension headers before one member",
+        "Programs disagree on which header applies.",
+        "Create the archive again with a different program.";
     TAR_EXTENSION_ORPHAN = "tar/extension-orphan", Error, Fail,
         "extension header without a member after it",
-        "the member is missing: the archive was truncated and closed again, or made by hand",
-        "get another copy, or run the backup again";
+        "The member is missing. The archive was truncated and then given a new end marker, or it was made by hand.",
+        "Get another copy, or run the backup again.";
     TAR_NUMBER = "tar/number", Error, Fail,
         "invalid number in a header",
-        "readers take it for zero or another number, or stop",
-        "get another copy, or run the backup again";
+        "Programs read the field as zero or as a different number, or stop with an error.",
+        "Get another copy, or run the backup again.";
     TAR_SIZE_OVERFLOW = "tar/size-overflow", Error, Fail,
         "member is too large for the size field of its header",
-        "the field holds sizes below 8 GiB; readers take the rest of the content for headers, and lose all members after it",
-        "write the archive in the pax format, as `tar --format=posix` does, or in GNU's; the same backup without such an option repeats the fault";
+        "The field only holds sizes below 8 GiB. Programs read the rest of the content as headers, and lose all later members. The next backup will have the same defect unless its format is changed.",
+        "Run the backup again in the pax format (`tar --format=posix`) or the GNU format.";
     TAR_NUMBER_FORM = "tar/number-form", Info, Fail,
         "unusual number format in a header",
-        "old writers pad with spaces or NULs, and readers accept it",
-        "no action needed";
+        "Old programs pad numbers with spaces or NULs, and tar programs accept this.",
+        "No action is needed.";
     TAR_SIGNED_CHECKSUM = "tar/signed-checksum", Info, Fail,
         "header checksum was computed with signed bytes",
-        "old HP-UX and Sun programs did this, and readers accept both",
-        "no action needed";
+        "Old HP-UX and Sun programs did this. tar programs accept both kinds of checksum.",
+        "No action is needed.";
     TAR_UNKNOWN_TYPE = "tar/unknown-type", Error, Fail,
         "unknown typeflag",
-        "GNU tar, bsdtar and Python extract it as a regular file, other readers drop the member or stop",
-        "find out which program wrote the archive";
+        "GNU tar, bsdtar and Python extract the member as a regular file. Other programs skip it or stop.",
+        "Find out which program wrote the archive.";
     TAR_UNSUPPORTED_TYPE = "tar/unsupported-type", Error, Inconclusive,
         "member continues a file from another volume",
-        "this is one part of a multi-volume archive and cannot be restored alone",
-        "read all volumes together: `veritar list FIRST NEXT…`";
+        "This file is one part of a multi-volume archive, and cannot be restored on its own.",
+        "Check all volumes together with `veritar list FIRST NEXT…`.";
     TAR_LINK_WITH_SIZE = "tar/link-with-size", Error, Fail,
         "link, device or pipe with a size",
-        "readers disagree on whether payload follows, and so on where the next member begins",
-        "create the archive again with another program";
+        "Programs disagree on whether content follows the header, and therefore on where the next member begins.",
+        "Create the archive again with a different program.";
     TAR_DIRECTORY_WITH_SIZE = "tar/directory-with-size", Warning, Fail,
         "directory with a size",
-        "old writers store the size of the directory file there; readers disagree on whether payload follows",
-        "no action needed if the listing looks right; otherwise create the archive again";
+        "Old programs store the size of the directory itself in the header. Programs disagree on whether content follows it.",
+        "No action is needed if the listing looks right. Otherwise, create the archive again.";
     TAR_SLASH_FILE = "tar/slash-file", Warning, Fail,
         "regular file with a trailing slash in its name",
-        "before POSIX this meant a directory, so readers disagree",
-        "create the archive again with another program";
+        "Before POSIX, a trailing slash marked a directory. Programs therefore disagree on the type of this member.",
+        "Create the archive again with a different program.";
     TAR_NUL_IN_NAME = "tar/nul-in-name", Error, Fail,
         "NUL byte in a name",
-        "some readers cut the name there, others keep it: the same member gets two names",
-        "create the archive again with another program";
+        "Some programs end the name at the NUL byte and others do not, so the restored name depends on the program.",
+        "Create the archive again with a different program.";
     TAR_NO_NAME = "tar/no-name", Error, Fail,
         "member without a name",
-        "readers skip it, stop, or invent a name",
-        "create the archive again with another program";
+        "Programs skip the member, stop, or invent a name for it.",
+        "Create the archive again with a different program.";
     TAR_PREFIX = "tar/prefix", Warning, Fail,
         "ustar prefix field is set without the ustar magic",
-        "some readers use the prefix field and others ignore it: the same member gets two names",
-        "create the archive again with another program";
+        "Some programs use the prefix field and others ignore it, so the restored name depends on the program.",
+        "Create the archive again with a different program.";
     TAR_LONG_PATH = "tar/long-path", Error, Fail,
         "path is too long for most systems",
-        "the member cannot be restored under its path",
-        "extract this member alone under another name";
+        "The member cannot be restored under its path.",
+        "Extract this member separately under a shorter name.";
     TAR_SPARSE = "tar/sparse", Info, Fail,
         "sparse member",
-        "its holes are not stored; size and digests are those of the whole file with zeros in the holes",
-        "no action needed; extract it with a program that supports sparse files (GNU tar, bsdtar)";
+        "The holes of the file are not stored. Its size and digests are those of the full file, with zeros in the holes.",
+        "No action is needed if you extract it with a program that supports sparse files, such as GNU tar or bsdtar.";
     TAR_SPARSE_MAP = "tar/sparse-map", Error, Fail,
         "invalid map of a sparse member",
-        "the map says where the stored bytes belong; with a wrong one, readers stop or restore the bytes to wrong offsets",
-        "get another copy, or run the backup again without --sparse";
+        "The map says where in the file the stored bytes belong. If it is wrong, programs stop or restore the bytes at the wrong offsets.",
+        "Get another copy, or run the backup again without `--sparse`.";
     TAR_TWO_READINGS = "tar/two-readings", Error, Fail,
-        "readers restore different members or content",
-        "what was verified may not be what is restored; this is also a way to hide members from one program and show them to another",
-        "find out which program wrote the archive; create it again with another one, and do not restore this one";
+        "programs restore different members or content",
+        "A restore may produce something other than what was verified. This can be used to hide members from one program and show them to another.",
+        "Do not restore this archive. Find out which program wrote it, and create it again with a different one.";
     TAR_CHARSET = "tar/charset", Warning, Fail,
         "name in a pax header is not UTF-8",
-        "the standard requires UTF-8; some readers refuse the member, others restore it under another name",
-        "check the member's name after the restore";
+        "The standard requires UTF-8. Some programs reject the member, and others restore it under a different name.",
+        "Check the member's name after the restore.";
     TAR_LABEL = "tar/volume-label", Info, Fail,
         "archive has a volume label",
-        "`tar --label` writes it; it is not a file",
-        "no action needed";
+        "The label was written by `tar --label`. It is not a file.",
+        "No action is needed.";
     TAR_VENDOR_TYPE = "tar/vendor-type", Info, Fail,
         "vendor-specific typeflag",
-        "other readers skip the member or extract its payload as a file, and lose its meaning",
-        "restore on the vendor's system if the details matter";
+        "Programs of other vendors do not understand this member. They skip it, or extract its content as a regular file.",
+        "If you need this member, restore the archive on the vendor's system.";
     TAR_INCREMENTAL = "tar/incremental", Warning, Fail,
         "archive is part of an incremental backup",
-        "files that did not change are in an earlier archive: alone, this one restores only a part",
-        "verify and keep all archives back to the last full backup";
+        "Unchanged files are in an earlier archive, so this archive alone restores only part of the data.",
+        "Verify and keep all archives back to the last full backup.";
     TAR_ACCESS_TIMES = "tar/access-times", Info, Fail,
         "members have an access time instead of a path prefix",
-        "GNU tar writes incremental backups like this; Python takes the time for a folder, and BusyBox stops at the first directory",
-        "extract the archive with GNU tar or bsdtar";
+        "GNU tar writes incremental backups this way. Python mistakes the time for a directory name, and BusyBox stops at the first directory.",
+        "Extract the archive with GNU tar or bsdtar.";
     TAR_RECOVERED = "tar/recovered", Warning, Fail,
         "members were recovered after damage",
-        "their headers are intact, but it is unknown whether all members were found",
-        "extract what you need, and do not count this archive as a backup";
+        "The headers of these members are intact, but other members may have been lost.",
+        "Extract what you need, but do not rely on this archive as a backup.";
     TAR_PARTIAL = "tar/partial", Error, Fail,
         "member before the damage may be incomplete",
-        "no header follows its content, so bytes were lost or added before that point",
-        "compare its digest with another copy of the file";
+        "No header follows the member's content, so bytes were lost or added before that point.",
+        "Compare the member's digest with that of another copy of the file.";
     SALVAGE_UNPROVED = "salvage/unproved", Error, Inconclusive,
         "archive was salvaged from a damaged one",
-        "`veritar repair` wrote it from what came back; its new checksums are right, but members may be wrong or missing",
-        "open the files that the list beside it (.members.txt) does not call proved, or compare them with an older backup; then accept it with `--severity salvage/unproved=warning`";
+        "`veritar repair` wrote this archive from the data that it could recover. Its new checksums are valid, but members may be wrong or missing.",
+        "Check each file that the `.members.txt` file does not list as proved, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
     TAR_NO_MEMBERS = "tar/no-members", Error, Fail,
         "archive is empty",
-        "an end-of-archive marker alone is a valid tar, but restores nothing",
-        "run the backup again and check its error output";
+        "The file is a valid tar archive, but contains only an end-of-archive marker. It restores nothing.",
+        "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "so does the backup of a disk that is not mounted, of a wrong path, or of a volume whose name has a typing error",
-        "check what was backed up, and run the backup again";
+        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled.",
+        "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
     CPIO_TRUNCATED = "cpio/truncated", Error, Fail,
         "cpio archive is truncated",
-        "it ends before the member TRAILER!!!, so all members after this point are missing",
-        "copy the file again from its source; if it is one of several volumes, name all of them: `veritar list FIRST NEXT…`";
+        "The archive ends before its end marker (TRAILER!!!), so all members after this point are missing.",
+        "Copy the file again from its source. If it is one of several volumes, check them together with `veritar list FIRST NEXT…`.";
     CPIO_HEADER = "cpio/header", Error, Fail,
         "invalid cpio header",
-        "the header was changed, or bytes before it were added or removed; the start of the next member is unknown",
-        "get another copy. If this is the only copy: `veritar repair ARCHIVE --to FILE`";
+        "The header was changed, or bytes before it were added or removed. The start of the next member is unknown.",
+        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     CPIO_CHECKSUM = "cpio/checksum", Error, Fail,
         "checksum mismatch in a cpio member",
-        "the content was changed after its header was written",
-        "get another copy; the other members are not affected";
+        "The member's content changed after its header was written. The other members are not affected.",
+        "Get another copy.";
     CPIO_PARTIAL = "cpio/partial", Error, Fail,
         "cpio member may be incomplete",
-        "the damage next to it may have changed or removed its content",
-        "compare its digest with another copy of the file";
+        "The damage next to this member may have changed or removed some of its content.",
+        "Compare the member's digest with that of another copy of the file.";
     CPIO_RECOVERED = "cpio/recovered", Warning, Fail,
         "cpio members were recovered after damage",
-        "their headers are valid, but it is unknown whether all members were found",
-        "extract what you need, and do not count this archive as a backup";
+        "The headers of these members are valid, but other members may have been lost.",
+        "Extract what you need, but do not rely on this archive as a backup.";
     CPIO_VARIANT = "cpio/variant", Info, Fail,
         "variant of cpio",
-        "no variant has checksums of its headers, and only crc has a weak one of the content: most changed bytes go unnoticed",
-        "keep a digest of the archive, or compress it with a checksum";
+        "Most changed bytes go unnoticed in cpio. No variant has header checksums, and only the crc variant has a checksum of the content, which is weak.",
+        "Keep a digest of the archive, or compress it with a checksum.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
-        "Linux extracts all archives of an initramfs, and veritar reads all; cpio programs stop after the first",
-        "no action needed for an initramfs; otherwise split the file at the given offset to extract each part";
+        "cpio programs stop after the first archive. Linux extracts all archives in an initramfs, and veritar also reads all of them.",
+        "No action is needed for an initramfs. Otherwise, split the file at the reported offset to extract each part.";
     CPIO_ZEROS = "cpio/zeros", Warning, Fail,
         "long run of zeros between or after cpio archives",
-        "readers skip zeros as padding, but these do not fill a record, so a crash or a full disk may have left them in place of an archive",
-        "compare the file with another copy, or check that the members are complete";
+        "Programs skip zeros as padding, but these zeros do not pad the file to a record boundary. A crash or a full disk may have left them in place of an archive.",
+        "Compare the file with another copy, or check that no members are missing.";
     CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
         "trailing data after a cpio archive",
-        "old programs fill the last record with leftovers; from 32 KiB on it is an error, because it may be an archive that was not checked",
-        "find out what it is: `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`";
+        "Old programs fill the last record with leftover data. 32 KiB or more is an error, because it may be another archive that was not checked.",
+        "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
 
     // --- volumes ---
     VOLUME_SEQUENCE = "volume/sequence", Error, Fail,
         "volume is missing or in the wrong order",
-        "the header of a volume does not continue what came before it, so the members from there on were not read",
-        "name all volumes in their order; if one is lost, list those after it on their own";
+        "A volume does not continue where the previous one ended, so the remaining members were not read.",
+        "Give all volumes in the correct order. If one is lost, list the volumes after it separately.";
     VOLUME_STALE_HEADER = "volume/stale-header", Warning, Fail,
-        "header of a volume names an earlier place in the archive",
-        "GNU tar sometimes writes this, mostly in the pax format, and then refuses the volume itself; by its number, it is the next one",
-        "extract with `veritar cat FIRST --volumes NEXT… | tar --extract`";
+        "volume header refers to an earlier position in the archive",
+        "The volume has the right number, but an outdated header. GNU tar sometimes writes such headers, mostly in the pax format, and then rejects the volume.",
+        "Extract the archive with `veritar cat FIRST --volumes NEXT… | tar --extract`.";
     VOLUME_DOUBTFUL = "volume/doubtful", Warning, Fail,
         "files may not be consecutive parts of one archive",
-        "parts by `split` have no headers, and in an archive without checksums a wrong order can go unnoticed",
-        "name all parts of one archive in their order";
+        "Parts written by `split` have no headers. If the archive has no checksums, a wrong order can go unnoticed.",
+        "Give all parts of one archive in the correct order.";
 
     // --- members ---
     ENTRY_UNSAFE_PATH = "entry/unsafe-path", Error, Fail,
         "path leads out of the extraction directory",
-        "absolute paths and `..` let an archive overwrite files anywhere",
-        "do not extract it as root; create the archive again with relative paths";
+        "An archive with absolute paths or `..` can overwrite files anywhere on the system.",
+        "Do not extract the archive as root. Create it again with relative paths.";
     ENTRY_DUPLICATE = "entry/duplicate", Warning, Fail,
         "duplicate member",
-        "extraction keeps the last one, but programs that stop at the first match read the first",
-        "find out which one is wanted, or run the backup again";
+        "Extraction keeps the last member with this name, but programs that stop at the first match read the first.",
+        "Find out which of the members you need, or run the backup again.";
     ENTRY_WRITTEN_OUTSIDE = "entry/written-outside", Error, Fail,
         "member is written through a link to a path outside the extraction directory",
-        "its own path looks harmless, but a program that follows links overwrites a file elsewhere, or changes its mode and owner",
-        "do not extract it with a program that follows links, least of all as root; find out who created the link, and run the backup again";
+        "The member's path looks harmless. However, a program that follows links will overwrite a file elsewhere, or change its mode and owner.",
+        "Do not extract the archive with a program that follows links, especially as root. Find out who created the link, and run the backup again.";
     ENTRY_THROUGH_LINK = "entry/through-link", Warning, Fail,
         "member is written through a symbolic link",
-        "some programs follow the link, others replace it with a directory or refuse: the result depends on the program",
-        "compare the resulting path with where the file belongs; after a restore, check whether the link still exists";
+        "The result depends on the program. Some follow the link, some replace it with a directory, and some refuse to extract the member.",
+        "Check that the link leads to where the file belongs. After a restore, check that the link still exists.";
     ENTRY_LINK_OUTSIDE = "entry/link-outside", Warning, Fail,
         "symbolic link points out of the extraction directory",
-        "its target is not in the archive, and a second archive extracted into the same directory could be written through it",
-        "no action needed if you restore to the original location; otherwise extract into an empty directory, and no other archive after it";
+        "The link's target is not in the archive. A second archive that is extracted into the same directory could write through the link.",
+        "No action is needed if you restore to the original location. Otherwise, extract into an empty directory, and extract no other archive there.";
     ENTRY_LINK_LOOP = "entry/link-loop", Warning, Fail,
         "symbolic links form a loop or a chain that is too long",
-        "nothing can be opened or written through them, and programs that check paths may give up and take them for safe",
-        "find out how the links were created; it is an error if a member is written through them, because its destination is unknown";
+        "Nothing can be opened or written through these links, and programs that check paths may give up and treat them as safe. It is an error if a member is written through them, because its destination is unknown.",
+        "Find out how the links were created.";
     ENTRY_HARDLINK = "entry/hardlink-target", Error, Fail,
         "hard link to a missing file",
-        "a hard link has no content of its own: without its target, this member cannot be restored",
-        "run the backup again with the whole tree in one archive; find out why the target was left out";
+        "A hard link has no content of its own, so it cannot be restored without its target.",
+        "Run the backup again with the entire directory tree in one archive. Find out why the target was left out.";
     ENTRY_KIND_CHANGED = "entry/kind-changed", Error, Fail,
         "two members of different types have the same path",
-        "a file and a directory cannot both exist there: programs stop, or drop one of them with its content",
-        "find out which one is wanted, or run the backup again";
+        "A file and a directory cannot have the same path. Programs stop, or drop one of them with its content.",
+        "Find out which of the members you need, or run the backup again.";
     ENTRY_COLLISION = "entry/collision", Warning, Fail,
         "paths differ only in case, Unicode form, or trailing dots and spaces",
-        "macOS and Windows treat them as the same: the later member overwrites the earlier one, or is written through it if that is a link",
-        "restore on a system that distinguishes them, such as Linux, and count the files afterwards";
+        "On macOS and Windows, these paths are the same. The later member overwrites the earlier one, or is written through it if the earlier one is a link.",
+        "Restore on a system that distinguishes these paths, such as Linux, and count the files afterwards.";
     ENTRY_RESERVED_NAME = "entry/reserved-name", Info, Fail,
         "name is reserved on Windows",
-        "`con`, `aux`, `nul` and similar names cannot be created there, and a trailing dot or space is dropped",
-        "no action needed, unless it is restored on Windows";
+        "Windows cannot create files named `con`, `aux`, `nul` or similar, and it drops a trailing dot or space from a name.",
+        "No action is needed unless you restore on Windows.";
     ENTRY_SPECIAL = "entry/special-file", Warning, Fail,
         "archive contains device files",
-        "a restore as root creates them: a user who can open a block device can read and write its disk",
-        "no action needed for the backup of a whole system; otherwise find out where they come from. Pipes and whiteouts (devices 0/0 of overlay file systems) are informational";
+        "A restore as root creates the devices, and any user who can open a block device can read and write its disk. Pipes and overlay whiteouts (device 0/0) are only reported as information.",
+        "No action is needed for a full system backup. Otherwise, find out where the device files come from.";
     ENTRY_SET_ID = "entry/set-id", Warning, Fail,
         "setuid or setgid files",
-        "a restore as root creates programs that run with their owner's rights for every user",
-        "no action needed for the backup of a whole system; otherwise remove these bits, or extract without permissions";
+        "A restore as root creates programs that any user can run with the privileges of their owner.",
+        "No action is needed for a full system backup. Otherwise, remove these bits, or extract without permissions.";
     ENTRY_OPEN = "entry/world-writable", Warning, Fail,
         "world-writable files or directories",
-        "after the restore, every user can change them; directories with the sticky bit are not reported",
-        "restrict the modes after the restore, and find out who changed them";
+        "After a restore, any user can change these files. Directories with the sticky bit are not reported.",
+        "Restrict the permissions after the restore, and find out who changed them.";
     ENTRY_ODD_NAME = "entry/odd-name", Warning, Fail,
         "misleading name",
-        "with control characters, line feeds, escape sequences or bidirectional marks, a terminal can show a different name, and a script can read one name as two",
-        "look at the names with a program that escapes them, such as veritar. Names that start with `-` or `~` are informational: prefix them with ./ in commands";
+        "Control characters, line feeds, escape sequences and bidirectional marks can make a terminal show a different name, or make a script read one name as two. Names that start with `-` or `~` are only reported as information.",
+        "Inspect the names with `veritar list`, which escapes them. In commands, put `./` before a name that starts with `-` or `~`.";
     ENTRY_TIME = "entry/time", Warning, Fail,
         "modification time in the future",
-        "the clock of the machine was wrong, or is now; programs that copy only newer files never replace these",
-        "compare the clocks. Times before 1970 are informational: some file systems cannot store them";
+        "A clock was wrong when the file was written, or is wrong now. Programs that copy only newer files will never replace this one. Times before 1970, which some file systems cannot store, are only reported as information.",
+        "Check the clocks of this machine and of the one that was backed up.";
 
     // --- rules ---
     RULES_NONE = "rules/none-fit", Error, Inconclusive,
-        "no rule set recognises this archive",
-        "nothing says what the archive must contain, so its completeness was not checked",
-        "choose a rule set with --rules ID (see `veritar rules list`), write one with `veritar rules init`, or pass intact archives of unknown products with `--allow-unknown`";
+        "no rules match this archive",
+        "Without rules that say what the archive must contain, veritar cannot tell whether files are missing.",
+        "To accept intact archives that no rules match, use `--allow-unknown`. To check for missing files, write rules with `veritar rules init`, or choose a set from `veritar rules list` with `--rules ID`.";
     CONTENT_NO_BACKUP = "content/no-backup", Error, Fail,
         "member is named like a backup but does not contain one",
-        "a command that fails often leaves an empty file, zeros or its error message under the name of the backup",
-        "check the exit status and the error output of the command that wrote the member, and run the backup again";
+        "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",
+        "Check the exit status and error output of the command that wrote the member, then run the backup again.";
     CONTENT_NOT_CHECKED = "content/not-checked", Info, Inconclusive,
         "content of a member could not be checked",
-        "the member may be a backup, but it is encrypted with another secret, or veritar does not read its format",
-        "give the passphrase or key, or extract the member and test it with the program for its format";
+        "The member may be a backup, but it is encrypted with a different passphrase or key, or veritar does not read its format.",
+        "Give the passphrase or key, or extract the member and test it with a program for its format.";
     RULES_CONTENT = "rules/content", Info, Fail,
-        "content is complete, although no rule set describes it",
-        "databases and dumps are judged by their first bytes in any archive; whether others are missing, nothing says",
-        "no action needed; `--rules ID` or rules of your own say what must be there";
+        "content is complete, although no rules describe it",
+        "veritar recognises databases and dumps in any archive by their first bytes, and checks them. Without rules, it cannot tell whether others are missing.",
+        "No action is needed. To require specific members, use `--rules ID` or write your own rules.";
     RULES_SEVERAL = "rules/several-fit", Info, Fail,
-        "several rule sets match; the most specific was used",
-        "the verdict depends on this choice",
-        "choose the rule set with --rules ID to be sure";
+        "several rule sets match, and the most specific was used",
+        "A different rule set might give a different verdict.",
+        "To choose the rule set yourself, use `--rules ID`.";
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
         "the rules of a second product find errors in the same members",
-        "every product that is recognised must pass its own rules, so that an added member cannot select less strict ones",
-        "see the errors of that rule set; if the archive is a backup of one product only, name its rule set with --rules ID";
+        "The archive must pass the rules of every product that is recognised in it. Otherwise, adding a member could select less strict rules.",
+        "Review the errors of that rule set. If the archive is a backup of only one product, choose its rule set with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
-        "another folder in the archive is no good backup",
-        "the verdict is about the folder that the product uses; this one beside or below it could not replace it",
-        "restore only the folder in use; if you need the other one, pack and verify it alone";
+        "another directory in the archive is not a usable backup",
+        "The verdict applies to the directory that the product uses. This other directory, next to it or below it, could not replace it.",
+        "Restore only the directory that the product uses. If you need the other one, archive and verify it separately.";
     RULES_IDLE = "rules/nothing-applied", Error, Inconclusive,
         "no rule of the rule set matched anything",
-        "a rule set whose rules are all optional checked nothing",
-        "check that the rule set is meant for this kind of archive; `veritar rules show ID` prints it";
+        "All rules in the set are optional and none matched, so the rule set checked nothing.",
+        "Run `veritar rules show ID`, and check that the rule set is meant for this kind of archive.";
     RULES_NOT_JUDGED = "rules/not-judged", Warning, Fail,
         "completeness was not checked",
-        "the archive could not be read to its end, so a list of missing members would only repeat that it is truncated",
-        "get an undamaged copy, then verify again";
+        "The archive could not be read to its end, so veritar cannot tell which members the backup really lacks.",
+        "Get an intact copy, and verify that.";
     RULE_MISSING = "rule/missing", Error, Fail,
         "required member is missing",
-        "the restore needs it",
-        "run the backup again; the rule says what the member is for";
+        "A restore needs this member.",
+        "Run the backup again, and make sure that it includes the member.";
     RULES_MISPLACED = "rules/misplaced", Error, Fail,
-        "the backup is in a folder of the archive",
-        "the product looks for it at the top of the archive, and does not recognise it",
-        "pack the content of the folder, without the folder itself: `tar -C FOLDER -cf FILE .`";
+        "backup is in a subdirectory of the archive",
+        "The product expects the backup at the top level of the archive, and will not find it.",
+        "Archive the content of the directory instead of the directory itself, with `tar -C DIRECTORY -cf FILE .`.";
     RULE_TOO_MANY = "rule/too-many", Error, Fail,
         "more members than the rule allows",
-        "the archive contains something unexpected, or two backups",
-        "list the archive and compare it with a good one";
+        "The archive contains something unexpected, or two backups.",
+        "List the archive with `veritar list`, and compare it with a good backup.";
     RULE_FORBIDDEN = "rule/forbidden", Error, Fail,
         "forbidden member is present",
-        "the backup was taken from the wrong place or in the wrong state",
-        "see the rule for what this member means";
+        "The backup was taken from the wrong place, or while the source was in the wrong state.",
+        "Read the rule to find out what this member indicates.";
     RULE_KIND = "rule/kind", Error, Fail,
         "member has the wrong type",
-        "a link or directory instead of a file restores nothing",
-        "list the member, and run the backup again";
+        "A link or directory in place of a file does not restore the file's content.",
+        "Inspect the member with `veritar list`, then run the backup again.";
     RULE_SIZE = "rule/size", Error, Fail,
         "member size is outside the allowed range",
-        "an empty or truncated file instead of a needed one restores nothing",
-        "list the member, and run the backup again";
+        "A required file that is empty or truncated cannot be restored.",
+        "Inspect the member with `veritar list`, then run the backup again.";
     RULE_MODE = "rule/mode", Warning, Fail,
         "member permissions are too open",
-        "after the restore, more users than intended can read the file, for example a private key",
-        "restrict the mode after the restore, and find out who changed it";
+        "After a restore, more users than intended can read the file, which may be a private key.",
+        "Restrict the permissions after the restore, and find out who changed them.";
     RULE_ENTRIES = "rule/entries", Error, Fail,
         "too few members",
-        "the backup ended early: a crash between two members leaves a valid but short archive",
-        "run the backup again and check its log";
+        "The backup probably ended early. A crash between two members leaves an archive that is valid but incomplete.",
+        "Run the backup again and check its log.";
     RULE_NOT_ENCRYPTED = "rule/not-encrypted", Warning, Fail,
         "archive is not encrypted",
-        "backups often contain private keys, password hashes or personal data: anyone who can read the file has them",
-        "encrypt it, and treat its secrets as disclosed if others could read it";
+        "Backups often contain private keys, password hashes or personal data, which are exposed to anyone who can read the file.",
+        "Encrypt the archive. If others could read it, treat the secrets in it as disclosed.";
     RULE_UNMATCHED = "rule/unmatched", Info, Fail,
         "optional rule matched nothing",
-        "nothing failed, but this rule checked nothing either",
-        "no action needed if the archive is not expected to contain it";
+        "This is not a failure, but the rule checked nothing.",
+        "No action is needed unless you expect the archive to contain such a member.";
     RULE_CAPTURE_CONFLICT = "rule/capture-conflict", Error, Fail,
         "members disagree about a value that must be unique",
-        "two versions or two cluster IDs in one archive: two backups were mixed, or one was changed by hand",
-        "list the members named in the message, find out where each comes from, and run the backup again";
+        "The archive contains two different values, such as two versions or cluster IDs. Two backups were mixed, or one was edited by hand.",
+        "Find out where each of the reported members comes from, then run the backup again.";
     // --- content of members ---
     PROBE_HARD_LINK = "probe/hard-link", Error, Inconclusive,
         "content of a hard link was not checked under this name",
-        "its content is that of the member it links to, which was checked only under that member's rules",
-        "create the backup with `tar --hard-dereference`, which stores the content under each name; if the links are expected, use --severity probe/hard-link=warning";
+        "A hard link shares the content of its target, and that content was only checked against the rules for the target.",
+        "Create the backup with `tar --hard-dereference`, which stores the content under each name. If the links are expected, use `--severity probe/hard-link=warning`.";
     PROBE_TOO_LARGE = "probe/too-large", Error, Inconclusive,
         "member is too large to check its content",
-        "its content was not checked",
-        "raise --limit probe-bytes if you trust the archive";
+        "The member exceeds a size limit, so its content was not checked.",
+        "If you trust the archive, raise the limit with `--limit probe-bytes=N`.";
     RAFT_LOG_DAMAGED = "raft/log-damaged", Error, Fail,
         "Raft log file is damaged",
-        "the engine reads the log when it starts, and refuses to start or drops everything after the damage",
-        "run the backup again with the engine stopped; if this is the only one, another manager's backup has the same log";
+        "Docker reads the log when it starts. It will refuse to start, or drop everything after the damage.",
+        "Run the backup again with Docker stopped, or use a backup of another manager, which has the same log.";
     RAFT_LOG_CUT = "raft/log-cut", Error, Fail,
         "Raft log file is truncated",
-        "the changes after that point are missing, and their number is unknown",
-        "run the backup again with the engine stopped, and check whether the disk was full";
+        "An unknown number of changes after this point are missing.",
+        "Run the backup again with Docker stopped, and check whether the disk was full.";
     RAFT_LOG_TORN = "raft/log-torn", Warning, Fail,
         "last record of the Raft log is incomplete",
-        "the machine stopped or the copy was made during a write; the engine drops this record when it starts",
-        "stop the engine before the backup; this one can be restored without the last change";
+        "The machine stopped during a write, or the file was copied during one. Docker drops this record when it starts, so the backup can be restored without the last change.",
+        "Stop Docker before the next backup.";
     RAFT_LOG_SHORT = "raft/log-short", Warning, Fail,
         "last Raft log file has no preallocated space",
-        "the engine preallocates the file, and cuts it only to repair an incomplete record after a crash; then it leaves a copy named `.wal.broken`. Without that copy, the file may also have been truncated right after a record, and the last changes are missing",
-        "compare its size with the file on the manager; if the manager is gone, search its log for `repaired`. If the engine repaired it, no action is needed";
+        "Docker preallocates this file. It only shortens it to repair an incomplete record after a crash, and then leaves a copy named `.wal.broken`. Without that copy, the file may have been truncated right after a record, and the last changes may be missing.",
+        "Compare the size with that of the file on the manager, or search the manager's log for `repaired`. If Docker repaired the file, no action is needed.";
     RAFT_LOG_MISSING = "raft/log-missing", Error, Fail,
         "Raft log file is missing",
-        "the engine reads the files in the order of their numbers and refuses a gap, also between the snapshot and the first file; without the last file it starts, but the latest changes are lost",
-        "look for the file where the backup was taken from, and run the backup again";
+        "Docker reads the log files in numerical order, and refuses to start if there is a gap between them or after the snapshot. If only the last file is missing, Docker starts, but the latest changes are lost.",
+        "Look for the file on the manager, and run the backup again.";
     RAFT_LOG_MIXED = "raft/log-mixed", Error, Fail,
         "Raft log files do not belong together",
-        "each file continues the checksum of the previous one; here it does not, so a file was truncated, replaced, or comes from another node or time, and the engine refuses to start",
-        "run the backup again with the engine stopped; never mix the files of two managers or two days";
+        "Each log file continues the checksum of the previous one, but this file does not. A file was truncated or replaced, or comes from another node or time. Docker will refuse to start.",
+        "Run the backup again with Docker stopped. Never mix files from different managers or days.";
     RAFT_STRAY_BYTES = "raft/stray-bytes", Warning, Fail,
         "unexpected data in the unused part of a Raft log file",
-        "the engine writes only zeros there and ignores other data; no missing entry was found in it, but another program wrote to the file",
-        "find out what changed the file: a copy of a running engine, the disk, or an editor; run the backup again";
+        "Docker writes only zeros there, and ignores other data. No lost log entry was found in the data, but something else wrote to the file. Possible causes are a copy made while Docker was running, a failing disk, or an editor.",
+        "Find out what changed the file, then run the backup again.";
     RAFT_ENTRIES_MISSING = "raft/entries-missing", Error, Fail,
         "committed Raft log entries are missing",
-        "the log records a higher commit index than it contains: its end is missing, and the engine refuses to start",
-        "run the backup again with the engine stopped";
+        "The end of the log is missing, because its commit index is higher than its last entry. Docker will refuse to start.",
+        "Run the backup again with Docker stopped.";
     RAFT_WRONG_NAME = "raft/wrong-name", Error, Fail,
         "Raft file has the wrong name",
-        "the engine finds the newest snapshot and the order of the log by file names alone, so it reads the wrong file or none",
-        "restore the name given in the message, and find out who renamed the file";
+        "Docker uses the file names to find the newest snapshot and the order of the log, so it will read the wrong file or none.",
+        "Rename the file as the message says, and find out who changed its name.";
     RAFT_SNAPSHOT_DAMAGED = "raft/snapshot-damaged", Warning, Fail,
         "Raft snapshot is damaged",
-        "the engine sets it aside and starts from the snapshot before it, or from the start of the log. If the log does not reach back that far, another finding says so, and nothing can be restored",
-        "check the disk that the backup was taken from, and run the backup again";
+        "Docker sets this snapshot aside, and starts from the previous one or from the start of the log. If the log does not reach back that far, nothing can be restored, and another finding reports this.",
+        "Check the disk that the backup was taken from, and run the backup again.";
     RAFT_SNAPSHOT_BROKEN = "raft/snapshot-broken", Warning, Fail,
-        "engine has set a damaged snapshot aside",
-        "the engine could not read this snapshot at an earlier start and used an older one, so the disk or memory of that machine may be failing",
-        "check the machine's hardware, and that the newest snapshot and log are intact";
+        "Docker has set a damaged snapshot aside",
+        "At an earlier start, Docker could not read this snapshot and used an older one. The disk or memory of that machine may be failing.",
+        "Check the machine's hardware, and make sure that the newest snapshot and log are intact.";
     RAFT_SNAPSHOT_MISSING = "raft/snapshot-missing", Error, Fail,
         "Raft snapshot is missing",
-        "the log continues from a snapshot; earlier entries were deleted, so the cluster's state cannot be rebuilt without it",
-        "look for the directory `snap-v3-encrypted` where the backup was taken from, and run the backup again";
+        "The log continues from a snapshot, and the earlier entries were deleted. The cluster state cannot be rebuilt without the snapshot.",
+        "Look for the directory `snap-v3-encrypted` on the manager, and run the backup again.";
     RAFT_SNAPSHOT_UNKNOWN = "raft/snapshot-unknown", Error, Fail,
         "Raft log does not continue from the newest snapshot",
-        "the engine records every snapshot in the log first; here it did not, so snapshot and log come from different times or nodes, and the engine refuses to start",
-        "run the backup again with the engine stopped: files copied from a running engine do not match";
+        "Docker records every snapshot in the log first, but this one is not recorded. The snapshot and the log come from different times or nodes, as can happen when they are copied while Docker runs. Docker will refuse to start.",
+        "Run the backup again with Docker stopped.";
     RAFT_NOT_AUTHENTIC = "raft/not-authentic", Error, Fail,
         "Raft data cannot be decrypted with the node's key",
-        "the key file and the log come from different nodes or times, or the encrypted data was changed: the engine refuses to start",
-        "run the backup again with the engine stopped; do not restore this one";
+        "The key file and the log come from different nodes or times, or the encrypted data was changed. Docker will refuse to start.",
+        "Do not restore this backup. Run the backup again with Docker stopped.";
     SWARM_KEY_DAMAGED = "swarm/key-damaged", Error, Fail,
         "Swarm node key file is damaged",
-        "it contains the node's identity and the key to the Raft log; without it, nothing in the backup can be decrypted",
-        "run the backup again; the key exists nowhere else";
+        "This file contains the node's identity and the only copy of the key to the Raft log. Nothing in the backup can be decrypted without it.",
+        "Run the backup again.";
     SWARM_RAFT_KEY_MISSING = "swarm/raft-key-missing", Error, Fail,
         "Swarm node key file has no Raft key",
-        "managers keep this key in a header of `swarm-node.key`; the file comes from a worker, or a program rewrote it without the header",
-        "run the backup again on a manager, and copy the file unchanged";
+        "Managers store the Raft key in a header of `swarm-node.key`. This file comes from a worker, or a program rewrote it without the header.",
+        "Run the backup again on a manager, and copy the file unchanged.";
     SWARM_KEY_IN_CLEAR = "swarm/key-in-clear", Info, Fail,
         "Raft key is not encrypted",
-        "autolock is off, so anyone with the backup has every secret of the Swarm: passwords, certificates, the root CA's keys",
-        "encrypt the backup; autolock (`docker swarm update --autolock=true`) protects the secrets, too, but a restore then needs the unlock key and `veritar unlock-swarm`";
+        "Autolock is off, so anyone who has the backup can read every secret of the Swarm, including passwords, certificates and the keys of the root CA.",
+        "Encrypt the backup. Alternatively, run `docker swarm update --autolock=true`, but a restore then needs the unlock key and `veritar unlock-swarm`.";
     SWARM_AUTOLOCKED = "swarm/autolocked", Warning, Fail,
         "Swarm is autolocked, so Docker's own restore fails unless it has one manager",
-        "`docker swarm init --force-new-cluster` refuses a locked key file, and `docker swarm unlock` waits for the other managers, if there are any (moby issue 36852)",
-        "keep the unlock key; after unpacking, run `veritar unlock-swarm` before docker starts, as in `docs/restore.md`";
+        "`docker swarm init --force-new-cluster` rejects a locked key file, and `docker swarm unlock` waits for the other managers, if there are any (moby issue 36852).",
+        "Keep the unlock key. To restore, unpack the backup and run `veritar unlock-swarm` before you start Docker.";
     SWARM_UNLOCK_KEY_NEEDED = "swarm/unlock-key-needed", Error, Inconclusive,
-        "Swarm is locked; no unlock key given",
-        "the backup cannot be restored without the unlock key, which no backup contains, and its encrypted data was not checked",
-        "pass it with `--unlock-key-file`; `docker swarm unlock-key` prints it on a running manager";
+        "Swarm is locked, and no unlock key was given",
+        "The encrypted data cannot be checked or restored without the unlock key, which is not part of any backup.",
+        "Give the key with `--unlock-key-file`. To print it, run `docker swarm unlock-key` on a running manager.";
     SWARM_UNLOCK_KEY_WRONG = "swarm/unlock-key-wrong", Error, Inconclusive,
         "wrong unlock key",
-        "the key was rotated before or after this backup; a restore needs the one that was valid then",
-        "find the key that was valid on the day of the backup: `docker swarm unlock-key --rotate` replaces the old one";
+        "The key was rotated (`docker swarm unlock-key --rotate`) before or after this backup. A restore needs the key that was valid at the time.",
+        "Use the unlock key that was valid when the backup ran.";
     SWARM_CIPHER_UNKNOWN = "swarm/cipher-unknown", Error, Inconclusive,
         "unknown cipher for the Swarm's keys or log",
-        "neither the key nor the encrypted data could be checked; a newer engine may have written them",
-        "check for a newer version of veritar";
+        "Neither the key nor the encrypted data could be checked. A newer version of Docker may have written them.",
+        "Check for a newer version of veritar.";
     SWARM_STATE_DAMAGED = "swarm/state-damaged", Error, Fail,
         "Swarm state file is damaged",
-        "the engine reads its address and the other managers from it when it starts",
-        "run the backup again with the engine stopped; the file is short and can be recreated by hand from another node's file";
+        "When Docker starts, it reads its own address and those of the other managers from this file.",
+        "Run the backup again with Docker stopped. You can also recreate this short file by hand from that of another node.";
     SWARM_JOIN_IN_PROGRESS = "swarm/join-in-progress", Warning, Fail,
         "node was joining a Swarm during the backup",
-        "it was not a full member yet, so its copy of the cluster state may be incomplete",
-        "run the backup on a manager that joined earlier";
+        "The node had not finished joining, so its copy of the cluster state may be incomplete.",
+        "Run the backup on a manager that joined earlier.";
     TEXT_NOT_TEXT = "text/not-text", Error, Fail,
         "text file contains binary data",
-        "a disk block, a piece of another file or a wrong encoding replaced the settings: programs cannot read them",
-        "check the bytes around the offset; take the file from another backup, or save it as UTF-8 at its source";
+        "Programs cannot read the file. Part of it was overwritten by a disk block or a piece of another file, or it has the wrong encoding.",
+        "Inspect the bytes at the reported offset. Take the file from another backup, or save the original as UTF-8.";
     TEXT_EMPTY = "text/empty", Error, Fail,
         "text file is empty",
-        "the file was created but never written, or its content was lost; the restore replaces the settings with an empty file",
-        "check the file on its machine, and run the backup again";
+        "The file was created but never written, or its content was lost. A restore would replace the settings with an empty file.",
+        "Check the original file, then run the backup again.";
     JSON_MALFORMED = "json/malformed", Error, Fail,
         "invalid JSON or YAML",
-        "the file was truncated, overwritten or replaced: the restore cannot read it",
-        "look at the member with `veritar cat`, and run the backup again";
+        "The file was truncated, overwritten or replaced, so a restore cannot read it.",
+        "Inspect the member with `veritar cat`, then run the backup again.";
     JSON_BEYOND = "json/beyond-reader", Error, Inconclusive,
-        "JSON exceeds what veritar reads",
-        "more than 127 levels, a number too large for a float, or half a surrogate pair: valid by the grammar, but programs handle it differently, and its content was not checked",
-        "check the place named in the message with the program that wrote it";
+        "JSON exceeds what veritar can read",
+        "The document has more than 127 levels, a number too large for a float, or half of a surrogate pair. This is valid JSON, but programs handle it differently. The content was not checked.",
+        "Check the reported position with the program that wrote the file.";
     JSON_DUPLICATE_KEY = "json/duplicate-key", Warning, Fail,
         "duplicate key in a JSON object",
-        "some programs use the first value and some the last, so the restored value depends on the program",
-        "compare with the original; if it has no duplicate, the backup was changed";
+        "Some programs use the first value and some the last, so the restored value depends on the program.",
+        "Compare the file with the original. If the original has no duplicate, the backup was changed.";
     JSON_MEMBER_MISSING = "json/member-missing", Error, Fail,
         "JSON document lacks a required value",
-        "it is valid JSON, but not the expected document, or something that a restore brings back has lost its name",
-        "look at the member with `veritar cat`, compare it with the original, and run the backup again";
+        "The file is valid JSON, but it is not the expected document, or an item that a restore needs has lost its name.",
+        "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
     JSON_EMPTY = "json/empty", Error, Fail,
         "JSON document has no content",
-        "it is null, an empty object or not an object: the row or file was emptied, or never written",
-        "look at the member with `veritar cat`, compare it with the original, and run the backup again";
+        "The document is null, an empty object, or not an object. The row or file was emptied, or was never written.",
+        "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
     JSON_UNFIT = "json/unfit-value", Warning, Fail,
         "JSON value has an unexpected type",
-        "references and facts that depend on it were not checked",
-        "look at the member; if it is correct, the rule points to the wrong value";
+        "References and facts that depend on this value were not checked.",
+        "Inspect the member with `veritar cat`. If it is correct, change the rule to select the right value.";
     INSPECT_MALFORMED = "inspect/malformed", Error, Fail,
         "invalid `docker inspect` output",
-        "the file was truncated or overwritten, or the inspection failed during the backup; the restore reads the container's configuration from it",
-        "look at the member with `veritar cat`, and run the backup again";
+        "A restore reads the container's configuration from this file. It was truncated or overwritten, or `docker inspect` failed during the backup.",
+        "Inspect the member with `veritar cat`, then run the backup again.";
     INSPECT_WRONG_CONTAINER = "inspect/wrong-container", Error, Fail,
         "`docker inspect` output describes another container",
-        "files were mixed up or renamed: a restore would configure a container like another one",
-        "compare these files with each other, and run the backup again";
+        "Files were mixed up or renamed. A restore would give one container the configuration of another.",
+        "Compare these files with each other, and run the backup again.";
     DIGEST_MISMATCH = "digest/mismatch", Error, Fail,
         "file does not match the SHA-256 in its name",
-        "its content was changed or truncated after it was named; programs that compare the two refuse it, and others use damaged data",
-        "compare with the original, and run the backup again";
+        "The file was changed or truncated after it was named. Programs that check the digest will reject it, and others will use damaged data.",
+        "Compare the file with the original, then run the backup again.";
     REGISTRY_BLOB_DIGEST = "registry/blob-digest", Error, Fail,
         "blob does not match its SHA-256",
-        "its content was changed or truncated in the registry's storage or on the way into the archive: images that use it cannot be pulled",
-        "check the blob in the registry's storage; if it is damaged there too, push an image that contains it again from a machine that still has it";
+        "The blob was changed or truncated, either in the registry's storage or during the backup. Images that use it cannot be pulled.",
+        "Check the blob in the registry's storage. If it is damaged there too, push the image again from a machine that still has it.";
     REGISTRY_BLOB_MISPLACED = "registry/blob-misplaced", Error, Fail,
         "blob is in the wrong place",
-        "the registry finds blobs by path alone, so it does not find this one",
-        "compare the path with the registry's storage; the files were moved or renamed on the way into the archive";
+        "The registry looks up blobs by path, so it will not find this one. The file was moved or renamed during the backup.",
+        "Compare the path with the one in the registry's storage.";
     REGISTRY_BLOB_EMPTY = "registry/blob-empty", Warning, Fail,
         "blob is empty",
-        "no layer or manifest is empty: the disk was full, or the copy failed",
-        "compare with the registry's storage, and run the backup again";
+        "Image layers and manifests are never empty. The disk was full, or the copy failed.",
+        "Compare the blob with the one in the registry's storage, then run the backup again.";
     REGISTRY_LINK_MALFORMED = "registry/link-malformed", Error, Fail,
         "invalid registry link file",
-        "a link file contains `sha256:` and 64 lower-case digits and nothing else; the tag, manifest or layer behind this one cannot be pulled. A crash or a full disk leaves empty links",
-        "compare with the registry's storage; if it is the same there, push the image again";
+        "A link file must contain only `sha256:` and 64 lower-case hexadecimal digits. The tag, manifest or image layer that this one refers to cannot be pulled. A crash or a full disk can leave link files empty.",
+        "Check the link in the registry's storage. If it is wrong there too, push the image again.";
     REGISTRY_LINK_ELSEWHERE = "registry/link-elsewhere", Error, Fail,
-        "registry link points to another digest than its path",
-        "clients that ask for one digest get another and refuse it: links were mixed up or edited",
-        "compare with the registry's storage; if it is the same there, push the image again";
+        "registry link does not match the digest in its path",
+        "Links were mixed up or edited. Clients that request one digest will receive another, and reject it.",
+        "Check the link in the registry's storage. If it is wrong there too, push the image again.";
     REGISTRY_MANIFEST_MALFORMED = "registry/manifest-malformed", Warning, Fail,
         "incomplete manifest",
-        "a blob looks like a manifest but lacks required fields: its image cannot be pulled, and the missing references were not checked",
-        "look at the blob with `veritar cat`; if its digest matches, it was pushed like this";
+        "A blob looks like a manifest, but lacks required fields. Its image cannot be pulled, and the missing references were not checked.",
+        "Inspect the blob with `veritar cat`. If its digest matches, it was already incomplete when it was pushed.";
     BBOLT_META = "bbolt/meta", Error, Fail,
         "bbolt database has no valid meta page",
-        "without one of its two meta pages the file cannot be opened; or it is not a bbolt database",
-        "check the first bytes of the file; use another backup, because the other pages cannot be interpreted without a meta page";
+        "The file cannot be opened or interpreted without at least one of its two meta pages. It is damaged, or it is not a bbolt database.",
+        "Use another backup. Check the first bytes of the file to see what it is.";
     BBOLT_META_COPY = "bbolt/meta-copy", Warning, Fail,
         "one of two bbolt meta pages is damaged",
-        "bbolt uses the other one; if the damaged one was newer, the last transaction is lost",
-        "run the backup again if the source still exists; find out whether the file was copied while a program wrote to it";
+        "bbolt will use the other meta page. If the damaged page was the newer one, the last transaction is lost.",
+        "Run the backup again if the source still exists. Check whether the file was copied while a program was writing to it.";
     BBOLT_TREE = "bbolt/tree", Error, Fail,
         "bbolt database has damaged pages",
-        "keys in such a page are not found, or a program that opens the file stops; a flipped bit or a copy made during writes causes this",
-        "use another backup; on a copy of this one, `bbolt check` and `bbolt surgery` may save the rest";
+        "Keys in these pages cannot be found, and a program that opens the file may crash. Typical causes are a flipped bit and a copy made during writes.",
+        "Use another backup. If there is none, try `bbolt check` and `bbolt surgery` on a copy.";
     BBOLT_FREELIST = "bbolt/freelist", Error, Fail,
         "bbolt freelist is damaged",
-        "a program that writes to the file stops there, or overwrites pages in use",
-        "use another backup; on a copy, `bbolt surgery freelist abandon` drops the list, and bbolt rebuilds it from the tree";
+        "A program that writes to the database will crash, or overwrite pages that are in use.",
+        "Use another backup. If there is none, run `bbolt surgery freelist abandon` on a copy, so that bbolt rebuilds the list.";
     BBOLT_LOST = "bbolt/lost-pages", Warning, Fail,
         "bbolt database has unreachable pages",
-        "everything reachable is intact, but bbolt never leaves such pages: a reference to them may be lost",
-        "compare the number of keys with the source; `bbolt compact` writes a copy without these pages";
+        "All reachable data is intact. However, bbolt never leaves unreachable pages, so a reference to them may have been lost.",
+        "Compare the number of keys with the source. `bbolt compact` writes a copy without these pages.";
     BBOLT_TRUNCATED = "bbolt/truncated", Error, Fail,
         "bbolt database is truncated",
-        "the missing pages contain keys or references: a program that reads them stops with an error or is killed by SIGBUS",
-        "use another backup; check for a full disk or an interrupted transfer";
+        "The missing pages contain keys or references. A program that reads them will stop with an error, or be killed by SIGBUS.",
+        "Use another backup. Check for a full disk or an interrupted transfer.";
     ETCD_DIGEST = "etcd/digest", Error, Fail,
         "etcd snapshot digest mismatch",
-        "some byte differs from what etcd wrote, and `etcdctl snapshot restore` refuses the file",
-        "take another snapshot. `--skip-hash-check` restores damaged data without a warning: use it only if nothing else is left";
+        "The file differs from what etcd wrote, so `etcdctl snapshot restore` will reject it.",
+        "Take another snapshot. Use `--skip-hash-check` only as a last resort, because it restores damaged data without a warning.";
     ETCD_NO_DIGEST = "etcd/no-digest", Error, Fail,
         "etcd snapshot has no digest",
-        "a restore refuses it. `etcdctl snapshot save` always writes a digest: this file was truncated by 32 bytes, or copied from a data directory (member/snap/db), perhaps while etcd wrote to it",
-        "take a snapshot with `etcdctl snapshot save`; if there is no other backup, `etcdctl snapshot restore --skip-hash-check` restores this file";
+        "A restore will reject the file. `etcdctl snapshot save` always writes a digest, so this file either lost its last 32 bytes or was copied from a data directory (member/snap/db), possibly while etcd was writing to it.",
+        "Take a snapshot with `etcdctl snapshot save`. If this is the only backup, restore it with `etcdctl snapshot restore --skip-hash-check`.";
     ETCD_NO_KEYS = "etcd/no-keys", Error, Fail,
         "bbolt database is not an etcd snapshot",
-        "etcd creates the bucket `key` at its first start: this is the database of another program",
-        "find out what was stored under the snapshot's name";
+        "etcd creates the bucket `key` when it first starts. This database does not have it, so it belongs to another program.",
+        "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "etcd numbers all changes, and a compaction removes only those that were replaced or deleted. Here, others are missing: a restore succeeds, but returns fewer or older keys. The latest changes, and keys that were not changed since the last compaction, may be missing without this finding, because nothing else in the snapshot refers to them",
-        "use another backup, or take another snapshot if the source still has the keys. A store that was migrated from etcd 2 also has gaps until its first compaction";
+        "A restore will succeed, but keys will be missing or outdated. etcd numbers all changes, and the gaps in this snapshot are not explained by compaction, which only removes replaced or deleted revisions. A store that was migrated from etcd 2 also has gaps until its first compaction. This check cannot detect the loss of the latest changes, or of keys that have not changed since the last compaction, because nothing else refers to them.",
+        "Use another backup, or take another snapshot if the source still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
-        "the snapshot is intact but nearly empty: it was taken from a new or emptied etcd, and restoring it loses the data",
-        "use an older backup; check which etcd the backup reads, and whether that etcd lost its data directory";
+        "The snapshot is intact but nearly empty. It was taken from a new or emptied etcd, and restoring it would lose your data.",
+        "Use an older backup. Check which etcd the backup connects to, and whether it lost its data directory.";
     ETCD_ALARM = "etcd/alarm", Error, Fail,
         "etcd alarm is active",
-        "etcd stores its alarms in the snapshot, and refuses writes after a restore, too. NOSPACE is a warning: the database was full, but its data is complete. CORRUPT means that the members had different data, and this may be the wrong one",
-        "for NOSPACE, compact and defragment the source, run `etcdctl alarm disarm`, and take another snapshot; a restored etcd needs the same. For CORRUPT, use an earlier backup";
+        "Alarms are stored in the snapshot, so a restored etcd also refuses writes until they are cleared. NOSPACE is a warning, because the database was full but its data is complete. CORRUPT means that the etcd members had different data, and this snapshot may have the wrong version.",
+        "For CORRUPT, use an earlier backup. For NOSPACE, compact and defragment etcd, run `etcdctl alarm disarm`, and take another snapshot.";
     ETCD_INCONSISTENT = "etcd/inconsistent", Error, Fail,
         "etcd snapshot is inconsistent",
-        "etcd never writes such a database: it was damaged or changed, perhaps before its digest was computed. After a restore, etcd does not start or has lost data",
-        "use another backup, or take another snapshot; check the disk of the source for errors";
+        "etcd never writes such a database. It was damaged or changed, possibly before its digest was computed. After a restore, etcd will fail to start or will lack data.",
+        "Use another backup, or take another snapshot. Check the source's disk for errors.";
     CHECKSUM_MISMATCH = "checksum/mismatch", Error, Fail,
         "file does not match its checksum",
-        "the archive carries checksums of its own files, and this file has changed since they were written: a restore brings back wrong data, or refuses to start",
-        "get an undamaged copy of the archive; if there is none, run the backup again and check the disks";
+        "The archive contains checksums of its own files, and this file has changed since they were computed. A restore will produce wrong data, or refuse to start.",
+        "Get an intact copy of the archive. If there is none, run the backup again and check the disks.";
     CHECKSUM_MISSING = "checksum/missing", Error, Fail,
         "listed file is missing from the archive",
-        "the archive says itself that it should contain this file",
-        "check that all parts of the backup were packed, then run the backup again";
+        "A list in the archive says that the archive should contain this file.",
+        "Check that all parts of the backup were archived, then run the backup again.";
     CHECKSUM_UNLISTED = "checksum/unlisted", Error, Fail,
         "file is missing from the list of checksums",
-        "the list should name every file: this one was added later, or belongs to another backup, and nothing proves that it is intact",
-        "compare with another backup; pack nothing else into the folder of the backup";
+        "The list should cover every file. This file was added later or belongs to another backup, and nothing confirms that it is intact.",
+        "Compare the archive with another backup. Keep other files out of the backup's directory.";
     CHECKSUM_LIST = "checksum/damaged-list", Error, Fail,
         "list of checksums is damaged",
-        "files whose checksum cannot be read are not verified",
-        "get an undamaged copy of the archive, or write the list again if its files are known to be good";
+        "Files whose checksums are unreadable were not checked.",
+        "Get an intact copy of the archive. If you know that the files are good, you can create the list again.";
     CHECKSUM_NOT_COMPARED = "checksum/not-compared", Error, Inconclusive,
         "listed files were not compared with their checksums",
-        "damage to them may go unnoticed",
-        "do what the message says; names that lead out of the archive cannot be compared";
+        "Damage to these files may go unnoticed. Files whose paths lead out of the archive can never be compared.",
+        "Follow the advice in the message.";
     POSTGRES_WAL_MISSING = "postgres/wal-missing", Error, Fail,
         "WAL that the backup needs is missing",
-        "PostgreSQL does not start from a data directory without the WAL that its control file or backup label names",
-        "pack the folder pg_wal, too, also if it is a link to another disk; run pg_basebackup with `-X stream` or `-X fetch`, and pack all files that it writes. If the WAL is archived, a restore needs `restore_command` and the file recovery.signal; accept such backups with `--severity postgres/wal-missing=warning`";
+        "PostgreSQL does not start without the WAL that its control file or backup label refers to. If the WAL is archived separately, a restore needs `restore_command` and the file recovery.signal.",
+        "Include `pg_wal` in the backup, even if it is a link to another disk, or keep all files from `pg_basebackup -X stream` or `-X fetch`. If you archive the WAL separately, use `--severity postgres/wal-missing=warning`.";
     POSTGRES_WAL = "postgres/wal-damaged", Error, Fail,
         "WAL is damaged",
-        "PostgreSQL stops replaying it there, and does not start from the backup",
-        "take the segment from the WAL archive or an undamaged copy; otherwise run the backup again";
+        "PostgreSQL stops replaying the WAL at the damage, and will not start from this backup.",
+        "Take the segment from the WAL archive or from an intact copy. Otherwise, run the backup again.";
     POSTGRES_CONTROL = "postgres/control-file", Error, Fail,
         "control file or backup label is damaged",
-        "PostgreSQL does not start without it",
-        "get an undamaged copy, or run the backup again";
+        "PostgreSQL does not start without this file.",
+        "Get an intact copy, or run the backup again.";
     POSTGRES_INCREMENTAL = "postgres/incremental-backup", Error, Fail,
-        "incremental backup without the one before it",
-        "it has only the pages that changed since then, and PostgreSQL refuses to start from it",
-        "restore it with pg_combinebackup, together with the full backup and all incremental ones between them; verify a full backup, or what pg_combinebackup writes";
+        "incremental backup lacks the backup that it is based on",
+        "This backup contains only the pages that changed since the previous one. PostgreSQL will refuse to start from it.",
+        "Use `pg_combinebackup` to combine it with the full backup and all incremental backups in between, then verify the result.";
     POSTGRES_FOLDER = "postgres/missing-folder", Error, Fail,
         "PostgreSQL data directory is incomplete",
-        "PostgreSQL does not start, or cannot open all databases and tables",
-        "pack the whole data directory, and the folders that the links in `pg_tblspc` lead to; or use pg_basebackup, which saves them all";
+        "PostgreSQL will not start, or will be unable to open some databases and tables.",
+        "Use `pg_basebackup`, or archive the entire data directory and the targets of the links in `pg_tblspc`.";
     POSTGRES_MODE = "postgres/folder-mode", Warning, Fail,
-        "other users may open the PostgreSQL data directory",
-        "the server refuses to start from it; a program that copied the folder did not keep its mode",
-        "after a restore, run `chmod 0700` on the folder; images of PostgreSQL do that themselves";
+        "PostgreSQL data directory is accessible to other users",
+        "PostgreSQL refuses to start with these permissions. The program that copied the directory did not preserve them.",
+        "After a restore, run `chmod 0700` on the directory. PostgreSQL container images do this automatically.";
     POSTGRES_UNDECIDED = "postgres/undecided", Error, Inconclusive,
         "PostgreSQL backup may be incomplete",
-        "only a manifest, or a server that is started from it, tells whether everything is there",
-        "verify it together with the other archives of the same backup, or start PostgreSQL from a copy; next time, use pg_basebackup";
+        "Without a manifest, the only way to tell whether the backup is complete is to start a server from it.",
+        "Verify it together with the other archives of the same backup, or start PostgreSQL from a copy. Use `pg_basebackup` for future backups.";
     POSTGRES_PAGE = "postgres/damaged-page", Error, Fail,
         "pages of a table do not match their checksums",
-        "PostgreSQL refuses to read them: queries of the table fail, and so does a dump of it",
-        "use another backup. If there is none, check the disk of the server with pg_checksums, and dump what can be read";
+        "PostgreSQL refuses to read these pages, so queries and dumps of the table will fail.",
+        "Use another backup. If there is none, check the server with `pg_checksums`, and dump what is still readable.";
     POSTGRES_TOC = "postgres/damaged-toc", Error, Fail,
         "table of contents of a dump is damaged",
-        "pg_restore cannot read the dump without it",
-        "get an undamaged copy, or run pg_dump again";
+        "pg_restore cannot read a dump without its table of contents.",
+        "Get an intact copy, or run `pg_dump` again.";
     POSTGRES_ROWS = "postgres/truncated-rows", Error, Fail,
         "rows of a table are truncated",
-        "pg_restore reports no error: it restores the rows that are there, or none",
-        "get an undamaged copy, or run pg_dump again";
+        "pg_restore will restore only the remaining rows, or none, without reporting an error.",
+        "Get an intact copy, or run `pg_dump` again.";
     POSTGRES_BLOCK = "postgres/damaged-dump", Error, Fail,
         "dump is truncated or damaged",
-        "pg_restore restores what comes before the damage, and then stops with an error",
-        "get an undamaged copy, or run pg_dump again and check its exit status";
+        "pg_restore will restore the data before the damage, and then stop with an error.",
+        "Get an intact copy, or run `pg_dump` again and check its exit status.";
     POSTGRES_ORDER = "postgres/repacked-dump", Warning, Fail,
-        "dump was packed again, and pg_restore cannot read it",
-        "pg_restore reads a dump from its start to its end, and needs the names and the order that pg_dump wrote",
-        "to restore it, extract it into an empty folder, and give pg_restore the folder; next time, keep the file that pg_dump wrote";
+        "dump was repacked, and pg_restore cannot read it",
+        "pg_restore reads a dump sequentially, and needs the member names and the order that pg_dump wrote.",
+        "Extract the dump into an empty directory, and give that directory to `pg_restore`. In future, keep the file that pg_dump wrote.";
     DUMP_NO_TABLE = "dump/no-table", Warning, Fail,
-        "database dump has no table",
-        "the database was empty: the job ran too early, or against another server or database. Options such as `--section` leave tables out, too",
-        "check the server and the name of the database in the backup command. If the database is meant to be empty, use `--severity dump/no-table=info`";
+        "database dump has no tables",
+        "The database was probably empty, because the job ran too early or against the wrong server or database. Options such as `--section` also leave out tables.",
+        "Check the server and database name in the backup command. If the database should be empty, use `--severity dump/no-table=info`.";
     DUMP_NO_ROWS = "dump/no-rows", Warning, Fail,
-        "database dump has tables, and no rows",
-        "an application made its tables in an empty database, or an option such as `--schema-only` or `--no-data` left the rows out",
-        "check the server and the options in the backup command. If only the tables are to be saved, use `--severity dump/no-rows=info`";
+        "database dump has tables but no rows",
+        "An application created its tables in an empty database, or an option such as `--schema-only` or `--no-data` left out the rows.",
+        "Check the server and options in the backup command. If you only want the schema, use `--severity dump/no-rows=info`.";
     DUMP_NO_SCHEMA = "dump/missing-schema", Warning, Fail,
         "database dump has tables in a schema that it does not create",
-        "`pg_dump --table` leaves schemas out: in a new database, psql and pg_restore restore nothing of such a table",
-        "use `pg_dump --schema`, or dump the whole database; to restore this dump, run `CREATE SCHEMA` first";
+        "`pg_dump --table` does not dump the schema that contains a table. psql and pg_restore cannot restore such a table into a new database.",
+        "To restore this dump, run `CREATE SCHEMA` first. In future, use `pg_dump --schema`, or dump the entire database.";
     DUMP_CHARACTERS = "dump/lost-characters", Warning, Fail,
         "characters were replaced when the database was dumped",
-        "the tables are in utf8mb4, and the dump in a smaller character set: each emoji and each rare character became a question mark, also in file names",
-        "dump the database again with `--default-character-set=utf8mb4`";
+        "The tables use utf8mb4, but the dump uses a smaller character set. Emoji and rare characters became question marks, including those in file names.",
+        "Dump the database again with `--default-character-set=utf8mb4`.";
     SQL_TRUNCATED = "sql/truncated-dump", Error, Fail,
         "SQL dump is truncated",
-        "the program that wrote it was interrupted, the disk was full, or a copy ended early: the rest of the tables and rows is missing, and a restore may not say so",
-        "copy the file again from its source, or run the dump again and check its exit status; in a pipeline such as `pg_dump | gzip`, only `set -o pipefail` shows its failure";
+        "The remaining tables and rows are missing, and a restore may not report it. The dump was interrupted, the disk was full, or a copy ended early. A pipeline such as `pg_dump | gzip` hides the failure unless you use `set -o pipefail`.",
+        "Copy the file again from its source, or run the dump again and check its exit status.";
     SQL_COLUMNS = "sql/wrong-columns", Error, Fail,
-        "row has a wrong number of columns",
-        "a part of the dump was lost or overwritten: a restore stops there, and leaves out all rows of the statement",
-        "get an undamaged copy, or run the dump again";
+        "row has the wrong number of columns",
+        "Part of the dump was lost or overwritten. A restore will stop there, and leave out all rows of the statement.",
+        "Get an intact copy, or run the dump again.";
     SQL_MESSAGE = "sql/program-message", Error, Fail,
-        "SQL dump contains a message of a program",
-        "the program that wrote it reported a problem, or error output was redirected into the dump (`2>&1`), also by `ssh` or `docker exec --tty`: a restore stops there, or skips the statement around it",
-        "solve the problem that the message names, and run the dump again with the error output in another file. If there are only warnings before the first line of the dump, delete them from a copy of it";
+        "SQL dump contains a message from a program",
+        "The dump program reported a problem, or error output was mixed into the dump by `2>&1`, `ssh` or `docker exec --tty`. A restore will stop there, or skip the affected statement.",
+        "Fix the reported problem, and run the dump again with standard error kept separate. If there are only warnings before the start of the dump, you can delete them from a copy.";
     SQL_SYNTAX = "sql/syntax-error", Error, Fail,
         "SQL dump has a syntax error",
-        "a message of another program was written into the dump, or a part of it was lost: a restore stops there, or leaves out what follows",
-        "run the dump again with the error output in another file, or get an undamaged copy. If a message is all that is wrong, delete it from a copy of the dump";
+        "Another program wrote a message into the dump, or part of the dump was lost. A restore will stop there, or leave out what follows.",
+        "Run the dump again with standard error kept separate, or get an intact copy. If a stray message is the only problem, you can delete it from a copy.";
     SQL_NOT_TEXT = "sql/not-text", Error, Fail,
-        "SQL dump contains bytes that are no text",
-        "no program writes them into SQL: a disk block was lost, for example when the machine stopped, or bytes were changed. A restore stops there",
-        "get an undamaged copy, or run the dump again";
+        "SQL dump contains binary data",
+        "Dump programs never write these bytes. A disk block was lost, for example in a crash, or bytes were changed. A restore will stop there.",
+        "Get an intact copy, or run the dump again.";
     SQL_NO_DATABASE = "sql/database-missing", Error, Fail,
         "dump lacks a required database",
-        "the dump is complete, but it has only roles or other databases",
-        "run `pg_dumpall` without `--globals-only` or `--exclude-database`, and check that it reaches the right server";
+        "The dump is not truncated, but it contains only roles or other databases.",
+        "Run `pg_dumpall` without `--globals-only` or `--exclude-database`, and check that it connects to the right server.";
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
-        "it was written with an option such as `--compact`, or by a program whose last line is unknown: a dump that was cut after a statement looks the same",
-        "use pg_dump, mysqldump, mariadb-dump or sqlite3 without such options; if the dump must be as it is, accept it with `--severity sql/no-end-marker=warning`";
+        "veritar cannot tell whether the dump was truncated after a statement. It may have been written with an option such as `--compact`, or by a program whose end marker veritar does not know.",
+        "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--severity sql/no-end-marker=warning`.";
     SQL_UNKNOWN = "sql/unknown-dump", Error, Inconclusive,
         "not a SQL dump",
-        "its first lines are not those of a dump as SQL: it may be a dump in another format, or another file under its name",
-        "look at its first lines with `veritar cat`, and check the command that writes it";
+        "The file does not start like a SQL dump. It may be a dump in another format, or a different file with the same name.",
+        "Inspect its first lines with `veritar cat`, and check the command that wrote it.";
     SQLITE_HEADER = "sqlite/header", Error, Fail,
         "SQLite database has no valid header",
-        "SQLite refuses to open the file: its start is damaged, or it is not an SQLite database",
-        "use another backup; if the database is encrypted, for example by SQLCipher, check it with the program that wrote it";
+        "SQLite will refuse to open the file. Its start is damaged, or it is not an SQLite database.",
+        "Use another backup. If the database is encrypted, for example by SQLCipher, check it with the program that wrote it.";
     SQLITE_TRUNCATED = "sqlite/truncated", Error, Fail,
         "SQLite database is truncated",
-        "the missing pages contain rows of tables or indexes, and SQLite reports a malformed database",
-        "copy the file again from its source, or use another backup; check for a full disk or an interrupted transfer";
+        "The missing pages contain rows of tables or indexes. SQLite will report a malformed database.",
+        "Copy the file again from its source, or use another backup. Check for a full disk or an interrupted transfer.";
     SQLITE_TREE = "sqlite/damaged-pages", Error, Fail,
         "SQLite database has damaged pages",
-        "rows in such a page cannot be read; a lost disk block causes this, or a copy made with `cp` or `tar` while a program wrote to the database",
-        "use another backup, and make backups with `sqlite3 DATABASE \".backup FILE\"`; on a copy of this one, `.recover` of sqlite3 saves what can be read";
+        "The rows in these pages cannot be read. Typical causes are a lost disk block, and a copy made with `cp` or `tar` while a program was writing to the database.",
+        "Use another backup. If there is none, run `sqlite3 COPY .recover` on a copy. In future, use `sqlite3 DATABASE \".backup FILE\"`.";
     SQLITE_FREELIST = "sqlite/freelist", Error, Fail,
         "SQLite freelist or pointer map is damaged",
-        "a program that writes to the database stops there, or overwrites pages in use",
-        "use another backup; if there is none, `VACUUM INTO` of sqlite3 copies the tables into a new database";
+        "A program that writes to the database will fail, or overwrite pages that are in use.",
+        "Use another backup. If there is none, copy the tables into a new database with `VACUUM INTO` in sqlite3.";
     SQLITE_LOST = "sqlite/lost-pages", Error, Fail,
         "SQLite database has unreachable pages",
-        "SQLite never leaves such pages: a reference to them was lost, perhaps with rows",
-        "use another backup; if there is none, compare the number of rows with the source";
+        "SQLite never leaves unreachable pages. A reference to them was lost, and rows may be missing.",
+        "Use another backup. If there is none, compare the number of rows with the source.";
     SQLITE_LOG = "sqlite/write-ahead-log", Warning, Fail,
-        "SQLite database has a write-ahead log beside it",
-        "a program uses the database, or it was copied while one did: the last changes are in the file DATABASE-wal, which is not checked",
-        "save the database with `sqlite3 DATABASE \".backup FILE\"`, which includes these changes";
+        "SQLite database has a write-ahead log next to it",
+        "The database is in use, or was copied while it was in use. The latest changes are in the file DATABASE-wal, which was not checked.",
+        "Back up the database with `sqlite3 DATABASE \".backup FILE\"`, which includes the latest changes.";
     SQLITE_STALE_LOG = "sqlite/stale-log", Error, Fail,
         "SQLite write-ahead log is older than its database",
-        "SQLite applies the log when it opens the database, and newer tables and rows are lost without a message",
-        "restore the database without the file DATABASE-wal; make backups with `sqlite3 DATABASE \".backup FILE\"`";
+        "SQLite applies the log when it opens the database, which silently discards newer tables and rows.",
+        "Restore the database without the file DATABASE-wal. In future, use `sqlite3 DATABASE \".backup FILE\"`.";
     SQLITE_JOURNAL = "sqlite/rollback-journal", Warning, Fail,
         "SQLite database was copied during a transaction",
-        "SQLite undoes the transaction with the file DATABASE-journal when it opens the database; without that file, the database may be damaged",
-        "restore both files together; next time, save the database with `sqlite3 DATABASE \".backup FILE\"`, which needs no other file";
+        "When SQLite opens the database, it uses the file DATABASE-journal to undo the transaction. Without that file, the database may be damaged.",
+        "Restore both files together. In future, use `sqlite3 DATABASE \".backup FILE\"`, which writes a single file.";
     SQLITE_NO_TABLE = "sqlite/missing-table", Error, Fail,
         "SQLite database lacks a table",
-        "the file is a valid database, but not the one that was to be saved: sqlite3 creates an empty one if the path is wrong",
-        "check the path of the database in the backup command, and use an older backup";
+        "The file is a valid database, but not the expected one. sqlite3 creates an empty database if it is given a wrong path.",
+        "Use an older backup, and check the database path in the backup command.";
     GIT_BUNDLE = "git/damaged-bundle", Error, Fail,
         "Git bundle is damaged",
-        "git refuses to clone or fetch from it, so its repository cannot be restored; `git bundle verify` does not read the objects and may pass",
-        "get an undamaged copy, or back up the repository again";
+        "Git will refuse to clone or fetch from the bundle, so the repository cannot be restored. `git bundle verify` may still pass, because it does not read the objects.",
+        "Get an intact copy, or back up the repository again.";
     GIT_OBJECT = "git/missing-object", Error, Fail,
         "Git bundle lacks objects",
-        "git refuses to clone from it, although `git bundle verify` may pass: the repository was cloned with `--depth` or `--filter`, or a name in the header of the bundle, which has no checksum, was changed",
-        "get an undamaged copy, or back up the repository again, from the server or a clone by `git clone --mirror`";
+        "Git will refuse to clone from the bundle, although `git bundle verify` may pass. Either the repository was cloned with `--depth` or `--filter`, or a name was changed in the bundle's header, which has no checksum.",
+        "Get an intact copy, or back up the repository again from the server or from a `git clone --mirror`.";
     GIT_INCREMENTAL = "git/incremental-bundle", Warning, Fail,
         "Git bundle is incremental",
-        "it only has what was added after an earlier bundle, and git refuses to clone from it alone",
-        "keep all bundles back to the complete one, or write a complete one with `git bundle create FILE --all`";
+        "The bundle contains only what was added since an earlier bundle. Git cannot clone from it alone.",
+        "Keep all bundles back to the last full one, or write a full bundle with `git bundle create FILE --all`.";
     GIT_UNKNOWN = "git/unknown-bundle", Error, Inconclusive,
         "Git bundle has an unknown format",
-        "its content was not checked; a newer version of git may have written it, or its header is damaged",
-        "test it with `git clone FILE`, and check for a newer version of veritar";
+        "The content was not checked. A newer version of Git may have written the bundle, or its header is damaged.",
+        "Test the bundle with `git clone FILE`, and check for a newer version of veritar.";
     REFERENCE_MISSING = "reference/missing", Error, Fail,
         "referenced item is missing from the archive",
-        "what refers to it cannot be restored or used: a text file names a file that is not there, a tag its manifest, an image its layer",
-        "check whether the item still exists at the source, then run the backup again; if it is gone there too, create it again or remove the reference";
+        "Anything that refers to the missing item cannot be restored or used. Examples are a text file that names a missing file, a tag without its manifest, and an image without one of its layers.",
+        "If the item still exists at the source, run the backup again. Otherwise, recreate the item or remove the reference.";
     REFERENCE_INCOMPLETE = "reference/incomplete", Error, Fail,
         "referenced item is incomplete",
-        "the item exists, but cannot be used because a part of it is missing, such as a layer or all platforms of an image",
-        "other findings name the missing items; push the image again, and run the backup again";
+        "The item cannot be used because part of it is missing, such as an image layer or all platforms of an image. Other findings list the missing parts.",
+        "Push the image again, then run the backup again.";
     REFERENCE_DUPLICATE = "reference/duplicate", Warning, Fail,
         "two members have the same key",
-        "keys, such as the primary key of a database row, must be unique: a restore keeps one of the two members, or stops",
-        "compare the two members; rows of two backups may have been mixed";
+        "Keys, such as the primary key of a database row, must be unique. A restore will keep only one of the two members, or stop.",
+        "Compare the two members. Rows from two backups may have been mixed.";
     IMAGE_LAYERS = "image/layers", Error, Fail,
-        "layers of an image do not fit its configuration",
-        "engines unpack the layers and compare number, order and content with the configuration, so they refuse this image",
-        "build and push the image again, and run the backup again";
+        "image layers do not match the image's configuration",
+        "Container engines compare the number, order and content of the layers with the configuration, so they will reject this image.",
+        "Build and push the image again, then run the backup again.";
     IMAGE_LAYER_REFUSED = "image/layer-refused", Error, Fail,
-        "layer is one that engines refuse",
-        "either dockerd or containerd stops at such a layer, and the other accepts it",
-        "build and push the image again, and run the backup again";
+        "image layer is rejected by a container engine",
+        "Either dockerd or containerd rejects such a layer, although the other accepts it.",
+        "Build and push the image again, then run the backup again.";
     IMAGE_NAME = "image/name", Error, Fail,
-        "image name with capitals",
-        "engines accept only lower-case names, so `docker load` stops there",
-        "give the image another name with `docker tag`, and save it by that";
+        "image name contains upper-case letters",
+        "Container engines accept only lower-case names, so `docker load` will stop at this image.",
+        "Give the image a lower-case name with `docker tag`, and save it under that name.";
     IMAGE_NOT_UNPACKED = "image/not-unpacked", Info, Fail,
-        "layers that were not unpacked",
-        "unpacking takes several times as long, so there is a limit for registries; of further layers, only the digests were compared",
-        "raise `--limit layer-bytes=N` to unpack more, for example once a week";
+        "some image layers were not unpacked",
+        "Unpacking takes several times as long as comparing digests, so veritar limits it for registries. For the remaining layers, only the digests were compared.",
+        "To unpack more, for example in a weekly run, use `--limit layer-bytes=N`.";
     REFERENCE_UNLINKED = "reference/unlinked", Error, Fail,
         "referenced blob is not linked in its repository",
-        "a registry serves only blobs that the repository links to, so this one cannot be pulled although it is there",
-        "compare the repository's directory with the registry's storage; if the link is missing there too, push the image again";
+        "A registry serves only the blobs that a repository links to. This blob exists, but cannot be pulled.",
+        "Check the repository's directory in the registry's storage. If the link is missing there too, push the image again.";
     REFERENCE_SIZE = "reference/size", Warning, Fail,
-        "referenced item has another size than expected",
-        "it was truncated or changed, or its description was wrong from the start: some clients refuse to load it",
-        "compare with the original; if its digest matches, the item is intact and only the description is wrong";
+        "referenced item has an unexpected size",
+        "The item was truncated or changed, or its size was recorded incorrectly. Some clients will refuse to load it.",
+        "Compare the item with the original. If its digest matches, it is intact and only the recorded size is wrong.";
     RULE_GAP = "rule/gap", Error, Fail,
         "gap in numbered members",
-        "a row of a table is missing, and nothing else would reveal it after the restore",
-        "run the backup again; if the gap remains, ask the vendor before you rely on the backup";
+        "A row of a table is missing, and this would go unnoticed after a restore.",
+        "Run the backup again. If the gap remains, ask the vendor before you rely on the backup.";
     RULE_CONDITION_UNKNOWN = "rule/condition-unknown", Info, Fail,
-        "unknown whether a rule applies",
-        "the rule applies only to some versions, and the archive does not reveal its version: this rule checked nothing",
-        "no action needed if other rules pass; the message names what is missing";
+        "cannot tell whether a rule applies",
+        "The rule applies only to some versions, and the version of this archive is unknown. The rule therefore checked nothing.",
+        "No action is needed if the other rules pass.";
     RULE_DECLINED = "rules/declined", Error, Inconclusive,
         "product or version is recognised but not supported",
-        "its backups are made and restored by other means, so a pass would mean nothing",
-        "use the product's own tool named in the message, or write your own rules and pass them with --rules";
+        "This product has its own way of making and restoring backups, so a pass from veritar would be meaningless.",
+        "Use the tool that the message names, or give your own rules with `--rules`.";
     RULE_TOO_OLD = "rule/too-old", Error, Fail,
         "backup is too old",
-        "a restore loses all changes since then, and a backup job that stopped is easily overlooked",
-        "find out why there is no newer backup, and run it";
+        "A restore would lose all changes since this backup. The backup job may have stopped without anyone noticing.",
+        "Run a backup now, and find out why there was no newer one.";
     RULE_AGE_UNKNOWN = "rule/age-unknown", Warning, Fail,
         "age of the backup is unknown",
-        "a rule limits the age, but no member has a modification time: the rule checked nothing",
-        "set `max-age.time` to a group that is captured from a file name, or remove the key from the rule file";
+        "A rule limits the age, but no member has a modification time. The rule therefore checked nothing.",
+        "In the rule file, set `max-age.time` to a group that is captured from a file name, or remove the key.";
     RULE_SHRUNK = "rule/shrunk", Error, Fail,
         "archive is much smaller than the previous one",
-        "data rarely shrinks between two backups, so part of it is probably missing",
-        "compare the two with `veritar list`; if the size is right, pass another archive with --previous, or use --severity rule/shrunk=warning once";
+        "Data rarely shrinks between two backups, so part of it is probably missing.",
+        "Compare the two archives with `veritar diff`. If the new size is correct, use `--severity rule/shrunk=warning` once, or choose another archive with `--previous`.";
     // --- private keys ---
     KEY_EMPTY = "key/empty", Error, Fail,
         "private key file is empty",
-        "the product does not start with it, and nothing else in the archive can recover the key",
-        "take the key from another backup or from the node, and find out what emptied the file: a full disk does";
+        "The product does not start with an empty key, and the key cannot be recovered from the rest of the archive.",
+        "Take the key from another backup or from the node. Then find out what emptied the file, such as a full disk.";
     KEY_NONE = "key/none", Error, Fail,
         "no private key in the file",
-        "the file contains something else: a certificate, a signing request, a public key, an error message",
-        "see the message for what it contains; the key may be in another file whose name was mixed up with this one";
+        "The file contains something else, such as a certificate, a signing request, a public key or an error message.",
+        "Look for the key in another file, because two file names may have been mixed up.";
     KEY_DAMAGED = "key/damaged", Error, Fail,
         "private key is damaged",
-        "programs refuse the file, so what needs the key does not start after the restore",
-        "take the key from an older backup or from the node; if only a BEGIN or END line is damaged, repair it in a text editor and verify again";
+        "Programs will reject the file, so services that need the key will not start after a restore.",
+        "Take the key from an older backup or from the node. If only a BEGIN or END line is damaged, correct it in a text editor and verify again.";
     KEY_INCONSISTENT = "key/inconsistent", Error, Fail,
         "private key is inconsistent",
-        "the file parses, but its numbers do not match: bits were changed or two keys mixed, and its signatures are not accepted",
-        "take the key from an older backup or from the node; compare its public key with the certificate's";
+        "The file can be parsed, but the numbers in the key do not match each other, so its signatures will be rejected. Bits were changed, or two keys were mixed.",
+        "Take the key from an older backup or from the node, and check that it matches the certificate.";
     KEY_WEAK = "key/weak", Warning, Fail,
         "private key is too short",
-        "current programs refuse RSA below 2048 bits and curves below 224 bits, and recorded traffic can be decrypted",
-        "after the restore, replace the key and the certificates issued for it";
+        "Current programs reject RSA keys below 2048 bits and curves below 224 bits. An attacker may also be able to decrypt recorded traffic.",
+        "After the restore, replace the key and the certificates issued for it.";
     KEY_ENCRYPTED = "key/encrypted", Info, Fail,
         "private key is passphrase-encrypted",
-        "the key is useless without its passphrase, and its encrypted part was not checked",
-        "make sure that the passphrase will be available for a restore";
+        "The key cannot be used without its passphrase. Its encrypted part was not checked.",
+        "Make sure that the passphrase will be available for a restore.";
     KEY_UNKNOWN_ALGORITHM = "key/unknown-algorithm", Info, Fail,
         "unsupported private key algorithm",
-        "the file parses, but its consistency and its match with a certificate were not checked",
-        "check it with `openssl pkey -in FILE -check -noout`, or with `ssh-keygen -y -f FILE` for OpenSSH keys";
+        "The file can be parsed, but veritar did not check that the key is consistent or that it matches a certificate.",
+        "Check the key with `openssl pkey -in FILE -check -noout`, or with `ssh-keygen -y -f FILE` if it is an OpenSSH key.";
     KEY_SEVERAL = "key/several", Warning, Fail,
         "several private keys in one file",
-        "programs use one of them, perhaps the wrong one, without a warning",
-        "find out which one belongs to the certificate, and keep only that one in the file";
+        "Programs silently use one of the keys, which may be the wrong one.",
+        "Keep only the key that belongs to the certificate.";
     KEY_IRREGULAR = "key/irregular", Warning, Fail,
         "unexpected data in a private key file",
-        "programs ignore it and read the key, but the file was changed after it was written",
-        "compare the file with another copy; the key itself was checked and is consistent";
+        "The key itself is consistent, and programs ignore the extra data. However, the file was changed after it was written.",
+        "Compare the file with another copy.";
     // --- certificates ---
     CERTIFICATE_EMPTY = "certificate/empty", Error, Fail,
         "certificate file is empty",
-        "what needs the certificate does not start after the restore",
-        "take the file from another backup or from the node; if the product writes it empty, allow it in the rule with `empty = \"allowed\"`";
+        "Services that need the certificate will not start after a restore.",
+        "Take the file from another backup or from the node. If the product normally leaves it empty, set `empty = \"allowed\"` in the rule.";
     CERTIFICATE_NONE = "certificate/none", Error, Fail,
         "no certificate in the file",
-        "the file contains something else: a key, an unanswered signing request, an error message",
-        "see the message for what it contains; a signing request must be sent to the CA, and its answer stored here";
+        "The file contains something else, such as a key, a signing request or an error message.",
+        "Replace the file with the certificate. If it is a signing request, send it to the CA to get the certificate.";
     CERTIFICATE_DAMAGED = "certificate/damaged", Error, Fail,
         "certificate is damaged",
-        "programs refuse the file, or skip the certificate silently and miss it later",
-        "take the certificate from another copy: it is public, and `openssl s_client -showcerts` gets it from a running server";
+        "Programs will reject the file, or silently skip the certificate and fail when they need it.",
+        "Take the certificate from another copy, or get it from a running server with `openssl s_client -showcerts`.";
     CERTIFICATE_SIGNATURE = "certificate/signature", Error, Fail,
         "invalid certificate signature",
-        "the certificate was changed after it was signed, so clients reject it. As a warning: it may have been signed with an earlier key of a CA with the same name. As information: a CA signed its new key with its old one, as `docker swarm ca --rotate` does",
-        "take the certificate from another copy and compare the two";
+        "The certificate was changed after it was signed, so clients will reject it. The finding is a warning if an earlier key of a CA with the same name may have signed it. It is only information if a CA signed its new key with its old one, as `docker swarm ca --rotate` does.",
+        "Get another copy of the certificate, and compare the two.";
     CERTIFICATE_EXPIRED = "certificate/expired", Error, Fail,
         "certificate is expired",
-        "connections that depend on it are refused after the restore. As a warning: other certificates in the same file are still valid",
-        "renew it before or right after the restore. For a Swarm, `swarm init --force-new-cluster` renews the certificate of the node if docker started without `docker-state.json`, but refuses an expired root CA: run `docker swarm ca --rotate` on the source, and the backup again. Check another date with --at";
+        "Connections that depend on the certificate will be refused after a restore. The finding is a warning if other certificates in the same file are still valid. In a Swarm, `swarm init --force-new-cluster` renews the node's certificate if Docker started without `docker-state.json`, but it rejects an expired root CA. To check a different date, use `--at`.",
+        "Renew the certificate before or right after the restore. For the root CA of a Swarm, run `docker swarm ca --rotate` on the source, then run the backup again.";
     CERTIFICATE_NOT_YET_VALID = "certificate/not-yet-valid", Error, Fail,
         "certificate is not valid yet",
-        "connections that depend on it are refused until then; usually a clock was wrong when it was issued, or the date given with --at is",
-        "compare the clocks and the date; issue the certificate again if it is wrong";
+        "Connections that depend on the certificate will be refused until it becomes valid. Usually, a clock was wrong when it was issued, or the date given with `--at` is wrong.",
+        "Check the clocks and the date. If the certificate is wrong, issue it again.";
     CERTIFICATE_EXPIRES_SOON = "certificate/expires-soon", Warning, Fail,
         "certificate expires soon",
-        "the restored system works at first and stops within the number of days that the rule sets",
-        "renew it now, and run the backup again";
+        "A restored system will work at first, but will fail when the certificate expires. The rule sets how many days in advance this is reported.",
+        "Renew the certificate now, then run the backup again.";
     CERTIFICATE_WEAK = "certificate/weak", Warning, Fail,
         "certificate uses a weak key or signature",
-        "current programs refuse RSA below 2048 bits and signatures with SHA-1 or MD5: the restored system may reject its own certificate",
-        "issue it again with a current key and SHA-256";
+        "Current programs reject RSA keys below 2048 bits, and signatures that use SHA-1 or MD5. The restored system may reject its own certificate.",
+        "Issue the certificate again with a strong key and SHA-256.";
     CERTIFICATE_UNKNOWN_ALGORITHM = "certificate/unknown-algorithm", Info, Fail,
         "unsupported certificate signature algorithm",
-        "the certificate parses, but its signature was not checked",
-        "check it with `openssl verify -CAfile CA FILE`";
+        "The certificate can be parsed, but its signature was not checked.",
+        "Check the certificate with `openssl verify -CAfile CA FILE`.";
     CERTIFICATE_TOO_MANY = "certificate/too-many", Error, Inconclusive,
         "too many certificates in one file",
-        "those past the limit were not checked",
-        "raise --limit certificates if you trust the archive";
+        "The certificates beyond the limit were not checked.",
+        "If you trust the archive, raise the limit with `--limit certificates=N`.";
     CERTIFICATE_IRREGULAR = "certificate/irregular", Warning, Fail,
         "unexpected data in a certificate file",
-        "programs ignore it and read the certificate, but the file was changed after it was written, or contains a private key that everyone can read",
-        "compare the file with another copy; if it contains a private key, treat the key as disclosed";
+        "Programs ignore the extra data and read the certificate. However, the file was changed after it was written, or it contains a private key that everyone can read.",
+        "Compare the file with another copy. If it contains a private key, treat the key as disclosed.";
     CERTIFICATE_NO_AUTHORITY = "certificate/no-authority", Error, Fail,
-        "CA certificate expected, but another one found",
-        "the file contains the certificate of a server or user: after the restore, clients reject all certificates issued with it",
-        "compare with the files on the node, and run the backup again";
+        "certificate is not a CA certificate",
+        "The file should contain a CA certificate, but has that of a server or user. After a restore, clients will reject all certificates that are issued with it.",
+        "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_KEY_MISMATCH = "certificate/key-mismatch", Error, Fail,
         "private key does not match the certificate",
-        "the service that uses both refuses to start, or every connection to it fails",
-        "find the matching pair: renewed certificates come with a new key, and only one of the two files was backed up. Compare with the files on the node, and run the backup again";
+        "The service that uses this pair will refuse to start, or every connection to it will fail. A renewed certificate usually comes with a new key, and the backup may have only one of the two new files.",
+        "Find the matching key and certificate on the node, then run the backup again.";
     CERTIFICATE_NOT_ISSUED = "certificate/not-issued", Error, Fail,
         "certificate was not issued by the CA next to it",
-        "clients that trust this CA refuse the certificate, so parts of the restored system cannot connect to each other",
-        "see the message for the reason: a CA with the same name and another key comes from another cluster or from before a rotation. Compare with the files on the node, and run the backup again";
+        "Clients that trust this CA will reject the certificate, so parts of the restored system cannot connect to each other. A CA with the same name but a different key comes from another cluster, or from before a key rotation.",
+        "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_UNPAIRED = "certificate/unpaired", Warning, Fail,
         "private key or certificate without its counterpart",
-        "a service needs both: without the private key, its certificate cannot be used, and a new one must be issued after the restore",
-        "compare with the files on the node, and run the backup again; the key of a certificate authority may be stored elsewhere on purpose";
+        "A service needs both files. A certificate cannot be used without its private key, and would have to be issued again after a restore. The key of a CA may be stored elsewhere on purpose.",
+        "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_NOT_COMPARED = "certificate/not-compared", Info, Fail,
         "key, certificate and CA could not be compared",
-        "the key is encrypted or uses an unsupported algorithm: nothing is known to be wrong, and nothing is proved",
-        "compare them with openssl: `openssl pkey -pubout` and `openssl x509 -pubkey` print the same key, and `openssl verify -CAfile CA FILE` checks the chain";
+        "The key is encrypted or uses an unsupported algorithm, so veritar cannot tell whether the files belong together.",
+        "Check that `openssl pkey -pubout` and `openssl x509 -pubkey` print the same key. Check the chain with `openssl verify -CAfile CA FILE`.";
     RULE_TAR_POLICY = "rule/archive-form", Error, Fail,
         "archive format violates the rule set",
-        "the product never writes an archive like this",
-        "see the finding it names, and run the backup again";
+        "The product never writes an archive like this.",
+        "Review the finding that the message refers to, then run the backup again.";
     // --- several backups of one cluster ---
     AUDIT_PART_MISSING = "audit/part-missing", Error, Fail,
         "a part of the cluster has no backup",
-        "without the backup of Swarm, its services, networks, secrets and configs are lost; without that of UCP, users and access control; without that of DTR, all images or their names",
-        "if the cluster still runs, back up this part now; if it is lost, look for another copy, or restore the other parts; if the cluster never had it, name the parts that it has with --parts";
+        "Without a Swarm backup, services, networks, secrets and configs are lost. Without a UCP backup, users and access control are lost. Without the DTR backups, all images or their names are lost.",
+        "Back up this part now. If the cluster is lost, look for another copy, or restore the other parts. If the cluster never had this part, list its parts with `--parts`.";
     AUDIT_PART_STALE = "audit/part-stale", Error, Fail,
         "the backup of one part is much older than the others",
-        "after the restore, this part lacks everything that changed in between, and the other parts refer to it",
-        "check why the backup no longer runs, and run it again; if it runs less often on purpose, allow it with --max-distance";
+        "After a restore, this part would lack the later changes that the other parts refer to.",
+        "Back up this part now, and find out why its backups stopped. If they are meant to be less frequent, raise `--max-distance`.";
     AUDIT_PART_DAMAGED = "audit/part-failed", Error, Fail,
         "the backup of one part does not pass",
-        "the part cannot be restored from this archive",
-        "run `veritar verify` on the archive for all findings; restore from an earlier set, or run the backup again";
+        "The part cannot be restored from this archive.",
+        "Run the backup again, or restore from an earlier set of backups. To see all findings, run `veritar verify` on the archive.";
     AUDIT_PART_UNREADABLE = "audit/part-unreadable", Error, Inconclusive,
         "the backup of one part could not be read",
-        "nobody knows whether this part can be restored",
-        "check the disk and the permissions, then run the audit again";
+        "veritar cannot tell whether this part can be restored.",
+        "Check the disk and the permissions, then run the audit again.";
     AUDIT_NEWER_DAMAGED = "audit/newer-failed", Warning, Fail,
         "a newer backup of this part did not pass",
-        "the cluster can only be restored to the time of the older archive",
-        "see the findings of the newer archive, and run the backup again";
+        "The cluster can only be restored to the time of the older archive.",
+        "Review the findings of the newer archive, then run the backup again.";
     AUDIT_NEWER_UNDECIDED = "audit/newer-undecided", Error, Inconclusive,
-        "a newer backup of this part could not be judged",
-        "it may be good; with the secrets that were given, the cluster can only be restored to the time of the older archive",
-        "find its passphrase or key, and pass it, too; the findings of the newer archive say what is missing";
+        "a newer backup of this part could not be checked",
+        "The newer backup may be good. However, with the given passphrases and keys, the cluster can only be restored to the time of the older archive.",
+        "Also give the passphrase or key of the newer archive. Its findings say which is missing.";
     AUDIT_SHRUNK = "audit/shrunk", Warning, Fail,
         "a backup is much smaller than those before it",
-        "something that was backed up before may be missing, although all rules are kept",
-        "compare the members with those of an earlier archive; if much was deleted on purpose, nothing is wrong";
+        "The backup passes all rules, but data that was in earlier backups may be missing.",
+        "Compare it with an earlier archive with `veritar diff`. If the data was deleted on purpose, no action is needed.";
     AUDIT_TOO_OLD = "audit/too-old", Error, Fail,
         "backup is older than allowed",
-        "everything that changed since then is lost in a restore",
-        "check why newer backups are missing, and run the backup again";
+        "A restore would lose all changes since this backup.",
+        "Run a backup now, and find out why there was no newer one.";
     AUDIT_NOT_REHEARSED = "audit/not-rehearsed", Warning, Fail,
-        "no backup of one part was ever restored in a rehearsal",
-        "whether these backups can be restored, and how long that takes, is only assumed",
-        "run `veritar rehearse` on them regularly with --history, and name that file with --rehearsals";
+        "the restore of one part has never been rehearsed",
+        "Without a rehearsal, you do not know whether these backups can be restored, or how long that takes.",
+        "Run `veritar rehearse --history FILE` regularly, and give that file to the audit with `--rehearsals`.";
     AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Warning, Fail,
         "the last rehearsal is older than allowed",
-        "what changed since then, such as the version of the engine, was never restored",
-        "check why `veritar rehearse` no longer runs; if it runs less often on purpose, allow it with --max-rehearsal-age";
+        "No restore has been tested with later changes, such as a new version of Docker.",
+        "Find out why `veritar rehearse` no longer runs. If it is meant to run less often, raise `--max-rehearsal-age`.";
     AUDIT_REHEARSAL_FAILED = "audit/rehearsal-failed", Error, Fail,
         "the last rehearsal of one part failed",
-        "a restore from this archive would fail, too, lose data, or take too long",
-        "run `veritar rehearse` on the archive for the reason; rehearse an earlier backup, and keep both";
+        "A real restore from this archive would also fail, lose data, or take too long.",
+        "Run `veritar rehearse` on the archive to see the cause. Then rehearse an earlier backup, and keep both.";
     AUDIT_TIME_UNKNOWN = "audit/time-unknown", Warning, Inconclusive,
         "the time of a backup is unknown",
-        "whether it fits the other parts cannot be checked",
-        "put the date into the file name, such as dtr-2026-12-21.tar";
+        "veritar cannot check whether this backup was taken at about the same time as the other parts.",
+        "Put the date in the file name, as in `dtr-2026-12-21.tar`.";
     AUDIT_WRONG_ORDER = "audit/wrong-order", Warning, Fail,
         "the backups were taken in the wrong order",
-        "each part refers to those before it: Swarm, UCP, DTR metadata, DTR images; what was added in between is missing in one of them",
-        "run the backups in this order";
+        "Each part refers to the parts before it. Anything that was added between the backups is missing from one of them.",
+        "Back up Swarm first, then UCP, then the DTR metadata, and then the DTR images.";
     AUDIT_OTHER_CLUSTER = "audit/other-cluster", Error, Fail,
         "a backup comes from another cluster",
-        "certificates, nodes and users of two clusters do not fit together",
-        "look for the backup of the right cluster; its archives state its identifier";
+        "The certificates, nodes and users of different clusters do not work together.",
+        "Find the backup of the right cluster. Each archive contains the ID of its cluster.";
     AUDIT_OTHER_REPLICA = "audit/other-replica", Warning, Fail,
         "metadata and images come from different DTR replicas",
-        "replicas on local storage have different images; only with shared storage they are the same",
-        "back up metadata and images from the same replica";
+        "Replicas only have the same images if they use shared storage.",
+        "Back up the metadata and the images from the same replica.";
     AUDIT_IMAGES_INCOMPLETE = "audit/images-incomplete", Error, Fail,
         "blobs of images are missing",
-        "the metadata of the registry lists these images, but they cannot be pulled after the restore",
-        "check that the whole storage of the registry was archived; if a blob is missing there, too, push the image again and run both backups again";
+        "The registry's metadata lists these images, but they cannot be pulled after a restore.",
+        "Check that the backup includes all of the registry's storage. If a blob is missing there too, push the image again and repeat both backups.";
     AUDIT_BLOBS_CHANGED = "audit/blobs-changed", Error, Fail,
-        "blobs have another content than the metadata states",
-        "their SHA-256 is wrong, because the storage was damaged or changed; a pull of these images fails",
-        "check the disks of the storage; push these images again, or take the blobs from an earlier backup";
+        "blobs do not match their digests in the metadata",
+        "The storage was damaged or changed, so the blobs have the wrong SHA-256. These images cannot be pulled.",
+        "Push these images again, or take the blobs from an earlier backup. Check the disks of the storage.";
     AUDIT_IMAGES_OLDER = "audit/images-older", Warning, Fail,
         "the metadata is newer than the images",
-        "images that were pushed in between have a tag after the restore, but cannot be pulled",
-        "back up the metadata first, and the images after it";
+        "Images that were pushed between the two backups will have a tag after a restore, but cannot be pulled.",
+        "Back up the metadata first, and then the images.";
     AUDIT_IMAGES_DELETED = "audit/images-deleted", Error, Fail,
         "images were deleted between the backups",
-        "the garbage collection of the registry ran after the backup of the metadata, so these images have a tag after the restore, but cannot be pulled",
-        "check that they were deleted on purpose, then allow it with --severity audit/images-deleted=warning; run the backups at another time than the garbage collection";
+        "The registry's garbage collection ran after the metadata was backed up. These images will have a tag after a restore, but cannot be pulled.",
+        "If the images were deleted on purpose, use `--severity audit/images-deleted=warning`. Schedule the backups so that they do not overlap with garbage collection.";
     AUDIT_BLOBS_UNLISTED = "audit/blobs-unlisted", Info, Fail,
         "the metadata does not list some of the blobs",
-        "they are garbage, or were pushed after the backup of the metadata; all listed images are checked separately",
-        "nothing, unless images are missing after a restore";
+        "These blobs are unused, or were pushed after the metadata was backed up. All listed images are checked separately.",
+        "No action is needed unless images are missing after a restore.";
     AUDIT_IMAGES_UNCHECKED = "audit/images-unchecked", Warning, Inconclusive,
         "the images were not compared with the metadata",
-        "missing and changed images go unnoticed",
-        "audit the archives themselves, or their reports by `veritar audit`, which list the blobs; more than 16 million need `--limit references=N`";
+        "Missing or changed images would go unnoticed.",
+        "Audit the archives themselves, or reports from `veritar audit`, which list the blobs. For more than 16 million blobs, use `--limit references=N`.";
     AUDIT_WRONG_VERSION = "audit/wrong-version", Error, Fail,
-        "backup does not fit the version to restore to",
-        "the products restore only backups of the same major and minor version",
-        "install the version of the backup, restore, and upgrade afterwards";
+        "backup does not match the target version",
+        "These products only restore backups from the same major and minor version.",
+        "Install the version that wrote the backup, restore it, and then upgrade.";
     AUDIT_VERSION_UNKNOWN = "audit/version-unknown", Warning, Inconclusive,
         "the version of a backup is unknown",
-        "a restore needs the version that wrote the backup",
-        "find out which version ran at that time, before you need it";
+        "A restore needs the version that wrote the backup.",
+        "Find out now which version was running when the backup was taken.";
 
     // --- rehearsed restores ---
     REHEARSE_NOT_POSSIBLE = "rehearse/not-possible", Error, Inconclusive,
         "this machine cannot rehearse the restore",
-        "the backup was verified, but whether an engine accepts it is still unknown",
-        "provide what the message names, or run the rehearsal on another Linux machine; the backup need not come from there";
+        "The backup was verified, but it is still unknown whether it can be restored.",
+        "Provide what the message asks for, or run the rehearsal on any other Linux machine.";
     REHEARSE_UNSUPPORTED = "rehearse/unsupported", Error, Inconclusive,
-        "there is no rehearsal for this backup",
-        "only backups whose product runs without its vendor's images can be restored here",
-        "restore it by hand into a test environment; `veritar audit` prints the steps";
+        "this kind of backup cannot be rehearsed",
+        "veritar can only rehearse products that run without their vendor's container images.",
+        "Restore the backup manually in a test environment. `veritar audit` prints the steps.";
     REHEARSE_UNSAFE_MEMBER = "rehearse/unsafe-member", Error, Fail,
-        "a member is not extracted",
-        "no engine writes links or special files into these directories, and they could change files elsewhere",
-        "find out who changed the directory or the archive; back up the directory that a link leads to instead of the link";
+        "an unsafe member was not extracted",
+        "The product never writes links or special files into these directories. Extracting them could change files elsewhere.",
+        "Find out who changed the directory or the archive. If the member is a link to a directory, back up that directory instead.";
     REHEARSE_NOT_RESTORED = "rehearse/not-restored", Error, Fail,
         "the backup could not be restored",
-        "a real restore would fail in the same way",
-        "read the error of the engine; try the backup before this one, and keep both";
+        "A real restore would fail in the same way.",
+        "Read the server's error message. Then rehearse the previous backup, and keep both.";
     REHEARSE_NEW_CLUSTER = "rehearse/new-cluster", Error, Fail,
-        "a new cluster came up instead of the restored one",
-        "the engine reports success, but everything in the backup is missing",
-        "use another backup; check that this one has the certificate, the key and the log of one manager";
+        "a new cluster started instead of the restored one",
+        "The restore reports success, but all data from the backup is missing.",
+        "Use another backup. Check that this one contains the certificate, key and log of a single manager.";
     REHEARSE_CERTIFICATE = "rehearse/certificate-rejected", Error, Fail,
         "clients reject a restored certificate",
-        "after the restore, browsers, nodes and client bundles cannot connect",
-        "check what `veritar verify` says about the certificates of this archive; renew them in the running cluster, and run the backup again";
+        "After a restore, browsers, nodes and client bundles cannot connect.",
+        "Renew the certificates in the running cluster, then run the backup again. `veritar verify` shows what is wrong with them.";
     REHEARSE_MISSING = "rehearse/missing-data", Error, Fail,
-        "data of the backup is missing after the restore",
-        "services that need it would not start",
-        "rehearse an earlier backup; if the data is missing there, too, report it to the vendor of the engine";
+        "data from the backup is missing after the restore",
+        "Services that need this data would not start.",
+        "Rehearse an earlier backup. If the data is missing there too, report the problem to the product's vendor.";
     REHEARSE_DIFFERENT = "rehearse/different-data", Error, Fail,
         "data differs after the restore",
-        "the restored cluster would not be the one that was backed up",
-        "rehearse an earlier backup; if it differs, too, use the engine version that wrote the backup";
+        "The restored cluster would differ from the one that was backed up.",
+        "Rehearse an earlier backup. If it differs too, use the product version that wrote the backup.";
     REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning, Fail,
-        "the restore was rehearsed with another version",
-        "the products support a restore only with the version that wrote the backup",
-        "install that version, or name its program with --dockerd";
+        "the restore was rehearsed with a different version",
+        "These products only support a restore with the version that wrote the backup.",
+        "Install the version that wrote the backup, or give the path of its program with `--dockerd`.";
     REHEARSE_TOO_SLOW = "rehearse/too-slow", Error, Fail,
         "the restore took longer than allowed",
-        "the cluster would be down for longer than planned",
-        "compare the times of the steps with earlier runs; use faster storage, or raise --max-duration";
+        "The cluster would be down for longer than planned.",
+        "Compare the duration of each step with earlier runs. Use faster storage, or raise `--max-duration`.";
 }
 
 #[cfg(test)]
@@ -1529,8 +1529,19 @@ mod tests {
                     code.id
                 );
             }
-            for text in [code.title, code.why, code.fix] {
-                assert!(!text.is_empty() && !text.ends_with('.'), "{}: {text:?}", code.id);
+        }
+    }
+
+    #[test]
+    fn titles_are_phrases_and_explanations_are_sentences() {
+        const LOWER_CASE_NAMES: [&str; 8] = ["veritar", "tar", "cpio", "pixz", "bbolt", "etcd", "pg_restore", "`"];
+
+        for code in ALL {
+            assert!(!code.title.is_empty() && !code.title.ends_with('.'), "{}", code.id);
+            for text in [code.why, code.fix] {
+                let starts_with_name = LOWER_CASE_NAMES.iter().any(|name| text.starts_with(name));
+                assert!(starts_with_name || text.starts_with(char::is_uppercase), "{}: {text:?}", code.id);
+                assert!(text.ends_with('.'), "{}: {text:?}", code.id);
             }
         }
     }

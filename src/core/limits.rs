@@ -92,114 +92,125 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
 limits! {
-    /// Bytes of extension headers (pax records, GNU long names) before one member. Go allows 1 MiB for each, tar-core 1
-    /// MiB for all.
+    /// Maximum size of the extension headers (pax records, GNU long names) before one member. Go allows 1 MiB for each
+    /// header, and tar-core 1 MiB in total.
     extension_bytes: "extension-bytes" = MIB;
-    /// Extension headers before one member; tar-core allows 16.
+    /// Maximum number of extension headers before one member. tar-core allows 16.
     extension_headers: "extension-headers" = 16;
-    /// Sparse regions of one member; tar-core allows 10,000.
+    /// Maximum number of sparse regions in one member. tar-core allows 10,000.
     sparse_regions: "sparse-regions" = 10_000;
-    /// Bytes of holes in all sparse members that are hashed or written as zeros. Hashing takes half a second per
-    /// gigabyte. Files with more have no digest.
+    /// Maximum total size of the holes in sparse members that are hashed or written as zeros. Hashing takes half a
+    /// second per gigabyte. Files beyond the limit get no digest.
     hole_bytes: "hole-bytes" = 32 * GIB;
-    /// Bytes of a path that can be restored: Linux counts a NUL at its end to the 4 KiB of PATH_MAX.
+    /// Length in bytes above which a path is reported as too long to restore. Linux allows 4 KiB (PATH_MAX), including
+    /// the final NUL.
     path_bytes_warn: "path-bytes-warn" = 4 * KIB - 1;
-    /// Bytes of a path.
+    /// Maximum length of a path in bytes.
     path_bytes: "path-bytes" = 64 * KIB;
-    /// Components of a path; node-tar allows 1,024.
+    /// Maximum number of components in a path. node-tar allows 1,024.
     path_depth: "path-depth" = 1_024;
-    /// Layers of compression and encryption around one archive.
+    /// Maximum number of compression and encryption layers around one archive.
     layers: "layers" = 4;
-    /// Archives inside archives that are read.
+    /// Maximum depth to which archives inside archives are read.
     nested_archives: "nested-archives" = 4;
-    /// Nested containers in one OpenPGP message; gpg and sequoia allow more, no backup needs them.
+    /// Maximum nesting depth of the packets in one OpenPGP message. gpg and Sequoia allow more, but backups do not need
+    /// it.
     openpgp_nesting: "openpgp-nesting" = 4;
-    /// Session-key packets of one OpenPGP message; each may take a third of a second.
+    /// Maximum number of session-key packets in one OpenPGP message. Each can take a third of a second to try.
     openpgp_session_keys: "openpgp-session-keys" = 64;
-    /// Bytes of an OpenPGP packet that is buffered completely (session keys, signatures).
+    /// Maximum size of an OpenPGP packet that is held in memory, such as a session key or a signature.
     openpgp_packet_bytes: "openpgp-packet-bytes" = MIB;
-    /// Bytes of an AEAD chunk in an OpenPGP message, which must be buffered before it can be authenticated. RFC 9580
-    /// allows 4 MiB; GnuPG could write more.
+    /// Maximum size of an AEAD chunk in an OpenPGP message. A chunk is held in memory until it is authenticated. RFC
+    /// 9580 allows 4 MiB, but GnuPG could write larger chunks.
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
-    /// Decompressed bytes per compressed byte; 0 means no limit.
+    /// Maximum compression ratio, in decompressed bytes per compressed byte. 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Decompressed bytes of one layer in excess of `ratio`. Zeros count a thirty-second, so 32 GiB of them are allowed
-    /// at once.
+    /// Number of decompressed bytes by which one layer may exceed `ratio`. A zero byte counts as 1/32 of a byte, so the
+    /// default allows a run of 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Decompressed bytes of all inner archives and image layers together, in excess of `ratio` times the bytes read of
-    /// the file. Zeros count half. It also applies to each inner layer of compression, where zeros count a sixteenth. A
-    /// larger `ratio-after-bytes` applies instead.
+    /// Number of decompressed bytes by which all inner archives and image layers together may exceed `ratio` times the
+    /// bytes read from the file. A zero byte counts as half a byte. The limit also applies to each inner compression
+    /// layer, where a zero byte counts as 1/16. If `ratio-after-bytes` is larger, it applies instead.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Inner archives, compressed members and image layers that are opened, in addition to one for every 4 bytes read
-    /// of the file.
+    /// Maximum number of inner archives, compressed members and image layers that are opened. One more is allowed for
+    /// every 4 bytes read from the file.
     inner_archives: "inner-archives" = 25_000;
-    /// Bytes that salvaging keeps in memory and in `TMPDIR` at a time, in excess of `ratio` times the size of the file.
+    /// Maximum space that salvaging uses at one time in memory and in `TMPDIR`, in addition to `ratio` times the size
+    /// of the file.
     temporary_bytes: "temporary-bytes" = GIB;
-    /// Work that salvaging spends on searches and failed attempts, counted in decoded bytes, in addition to 64 times
-    /// the size of the file. Frames of gzip, bzip2 and xz with a correct checksum earn more.
+    /// Maximum number of bytes that salvaging decodes in searches and failed attempts, in addition to 64 times the size
+    /// of the file. Each gzip, bzip2 or xz frame with a correct checksum raises the allowance.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
-    /// Bytes by which a file that is restored from PAR2 files may exceed the damaged file and the recovery data
-    /// together. Only repeated blocks, such as zeros, allow that.
+    /// Number of bytes by which a file that is repaired from PAR2 files may exceed the combined size of the damaged
+    /// file and the recovery data. This only happens with repeated blocks, such as zeros.
     par2_growth_bytes: "par2-growth-bytes" = GIB;
-    /// Decompressed bytes of one layer; 0 means no limit.
+    /// Maximum decompressed size of one layer. 0 means no limit.
     output_bytes: "output-bytes" = 0;
-    /// Bytes of the window of an xz, lzip or zstd decoder; `xz -9` needs 64 MiB, the zstd program allows 128 MiB.
+    /// Maximum window size of an xz, lzip or zstd decoder, in bytes. `xz -9` needs 64 MiB, and the zstd program allows
+    /// 128 MiB.
     decoder_memory: "decoder-memory" = 128 * MIB;
-    /// Findings listed for each code and severity; further ones are counted.
+    /// Maximum number of findings that are listed for each code and severity. Further findings are only counted.
     findings_per_code: "findings-per-code" = 100;
-    /// Paths remembered to detect duplicate members.
+    /// Maximum number of paths that are remembered to detect duplicate members.
     unique_paths: "unique-paths" = 16 * MIB;
-    /// Bytes of symbolic links remembered to detect members that would be written through them.
+    /// Maximum memory for the symbolic links that are remembered to detect members written through a link.
     symlink_bytes: "symlink-bytes" = 64 * MIB;
-    /// Bytes of names in a cpio archive that are remembered to find the hard links among them. A name takes 256, and
-    /// its path.
+    /// Maximum memory for the names that are remembered to resolve hard links in a cpio archive. Each name takes 256
+    /// bytes plus the length of its path.
     hard_link_bytes: "hard-link-bytes" = 256 * MIB;
-    /// Symbolic links followed for one path; Linux follows 40.
+    /// Maximum number of symbolic links that are followed for one path. Linux follows 40.
     symlink_steps: "symlink-steps" = 40;
-    /// Bytes of a member that a probe must buffer completely: PEM, JSON.
+    /// Maximum size of a member that must be held in memory to be checked, such as a PEM or JSON file.
     probe_bytes: "probe-bytes" = 16 * MIB;
-    /// Bytes of encrypted Raft entries and snapshots that are kept until their key is known. Above it, only the start
-    /// of large records is kept, which is enough to test the key; then the oldest entries are dropped.
+    /// Maximum memory for encrypted Raft entries and snapshots whose key has not been read yet. Above the limit,
+    /// veritar keeps only the start of large records, which is enough to test the key. After that, it drops the oldest
+    /// entries.
     raft_held_bytes: "raft-held-bytes" = 32 * MIB;
-    /// Pages of a bbolt database that are checked, at 100 bytes each, and eight times as many references between them:
-    /// 16 GiB with pages of 4 KiB. etcd advises against more than 8 GiB.
+    /// Maximum number of pages that are checked in a bbolt database. Each takes 100 bytes of memory, and eight times as
+    /// many references between pages are allowed. With 4 KiB pages, the default covers 16 GiB. etcd advises against
+    /// more than 8 GiB.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
-    /// Overlapping pages of a bbolt database that are read in parallel: later pages may cover free ones.
+    /// Maximum number of overlapping pages of a bbolt database that are read at the same time. Newer pages can overlap
+    /// free ones.
     bbolt_overlaps: "bbolt-overlaps" = 64;
-    /// Pages of an SQLite database that are checked, at about 60 bytes each: 64 GiB with pages of 4 KiB.
+    /// Maximum number of pages that are checked in an SQLite database. Each takes about 60 bytes of memory. With 4 KiB
+    /// pages, the default covers 64 GiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
-    /// Bytes of memory for the changed pages in an SQLite log, and for databases and logs that wait for each other in
-    /// an archive. Inner archives get what is left, and a larger `probe-bytes` applies instead. SQLite normally
-    /// restarts a log at 4 MiB.
+    /// Maximum memory for the changed pages in an SQLite log, and for a database or log whose counterpart comes later
+    /// in the archive. Inner archives share this memory. If `probe-bytes` is larger, it applies instead. SQLite
+    /// normally restarts a log at 4 MiB.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
-    /// Names and references between members that are remembered to detect missing ones, at about 50 bytes each. A
-    /// registry has 25 for each image.
+    /// Maximum number of names and references that are remembered to detect missing members. Each takes about 50 bytes
+    /// of memory. A registry has 25 for each image.
     references: "references" = 16 * MIB;
-    /// Bytes of the layers in the storage of a registry that are unpacked, as engines do. Others are only compared with
-    /// their digests.
+    /// Maximum total size of the image layers in a registry that are unpacked, as a container engine would do. The
+    /// remaining layers are only compared with their digests.
     layer_bytes: "layer-bytes" = 10_000_000_000;
-    /// Numbers of numbered members (rows of tables) that are remembered to detect gaps, one bit each.
+    /// Maximum count of numbered members, such as table rows, that are tracked to detect gaps. Each takes one bit of
+    /// memory.
     group_numbers: "group-numbers" = 64 * MIB;
-    /// Folders in one archive that are judged as possible backups of a product. Those with the shortest paths come
-    /// first.
+    /// Maximum number of directories in one archive that are checked as possible backups of a product. Those with the
+    /// shortest paths are checked first.
     roots: "roots" = 4 * KIB;
-    /// Members whose keys, certificates and logs are kept for comparison with each other.
+    /// Maximum number of members whose keys, certificates and logs are kept for comparison with each other.
     evidence: "evidence" = 16 * KIB;
-    /// Bytes of memory for the names and checksums of files that are compared with a list. A file takes about 100.
+    /// Maximum memory for the names and checksums of files that are compared with a checksum list. Each file takes
+    /// about 100 bytes.
     checksum_bytes: "checksum-bytes" = 256 * MIB;
-    /// Certificates in one member: the bundle of all public CAs has 150.
+    /// Maximum number of certificates in one member. The bundle of all public CAs has 150.
     certificates: "certificates" = 256;
-    /// Bytes of memory for the members that `diff` compares and `find` finds. A member takes about 110, and its path.
+    /// Maximum memory for the members that `diff` compares or `find` matches. Each takes about 110 bytes plus the
+    /// length of its path.
     compared_bytes: "compared-bytes" = GIB;
-    /// Bytes of memory for `rules init`: the path and 256 bytes for each member.
+    /// Maximum memory for `rules init`. Each member takes 256 bytes plus the length of its path.
     draft_bytes: "draft-bytes" = 256 * MIB;
-    /// Bytes of a rule file.
+    /// Maximum size of a rule file.
     rule_file_bytes: "rule-file-bytes" = MIB;
-    /// Members that `rehearse` extracts: a registry has about ten for each image.
+    /// Maximum number of members that `rehearse` extracts. A registry has about ten for each image.
     extracted_members: "extracted-members" = 16 * MIB;
-    /// Bytes that `rehearse` extracts; 0 means as much as there is space for.
+    /// Maximum number of bytes that `rehearse` extracts. 0 means that only the free space limits it.
     extracted_bytes: "extracted-bytes" = 0;
-    /// Memory for an Argon2 key derivation; rPGP allows 2 GiB.
+    /// Maximum memory for an Argon2 key derivation. rPGP allows 2 GiB.
     argon2_bytes: "argon2-bytes" = 2 * GIB;
 }
 
