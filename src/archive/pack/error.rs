@@ -86,7 +86,7 @@ impl fmt::Display for FileChange {
                 )
             }
             Self::Modified => f.write_str("was modified while it was read"),
-            Self::Entries => f.write_str("had entries added or removed while it was read"),
+            Self::Entries => f.write_str("had files added or removed while it was read"),
         }
     }
 }

@@ -312,8 +312,8 @@ impl AnomalyKind {
 }
 
 /// The advice for an archive that continues in another volume.
-const NEXT_VOLUME: &str = "the rest is in the next volume: check all volumes with `veritar list FIRST NEXT…` or \
-                           `tar --list --multi-volume --file=FIRST --file=NEXT`";
+const NEXT_VOLUME: &str = "check all volumes together with `veritar list FIRST NEXT…` or `tar --list --multi-volume \
+                           --file=FIRST --file=NEXT`";
 
 /// The advice for a member that is too large for its header.
 const LARGER_FORMAT: &str = "write the archive in the pax format, as `tar --format=posix` does";
@@ -324,7 +324,11 @@ impl fmt::Display for AnomalyKind {
             Self::Truncated { inside, expected, actual, may_continue } => {
                 write!(f, "archive is truncated inside {inside}: it has {actual} of {expected} bytes")?;
                 if *may_continue {
-                    write!(f, "; tar was stopped there, or wrote it with --multi-volume, and then {NEXT_VOLUME}")?;
+                    write!(
+                        f,
+                        "; tar was interrupted, or continued in another volume (if it ran with --multi-volume, \
+                         {NEXT_VOLUME})"
+                    )?;
                 }
                 Ok(())
             }
@@ -345,11 +349,11 @@ impl fmt::Display for AnomalyKind {
             Self::Lost { bytes } => write!(f, "{bytes} bytes after the damage were not read"),
             Self::Resynced { bytes } => write!(f, "found a member header {bytes} bytes after the damage"),
             Self::ShortMember { size, present } => {
-                write!(f, "bytes are lost: the next header comes after {present} of the member's {size} bytes")
+                write!(f, "the next header comes after only {present} of the member's {size} bytes")
             }
             Self::Salvaged(text) => write!(f, "salvaged from a damaged archive: {}", escaped(text)),
             Self::SuspectMember => {
-                f.write_str("no header follows this member: it may have lost bytes, or contain foreign ones")
+                f.write_str("no header follows this member, so bytes in it may have been lost or added")
             }
             Self::EndMarkerMissing => f.write_str("archive ends after a member, without an end-of-archive marker"),
             Self::EndMarkerShort => f.write_str("end-of-archive marker has one zero block instead of two"),
@@ -364,7 +368,8 @@ impl fmt::Display for AnomalyKind {
             }
             Self::ZerosAtEnd { bytes } => write!(
                 f,
-                "{bytes} bytes of zeros follow the end-of-archive marker, more than programs write; members may be lost in them"
+                "{bytes} bytes of zeros follow the end-of-archive marker, which is more than tar programs write; \
+                     they may have replaced members"
             ),
             Self::LongPadding { bytes } => write!(f, "{bytes} bytes of zeros follow the end-of-archive marker"),
             Self::PartialBlock { bytes } => write!(f, "archive ends in a partial block of {bytes} bytes"),
@@ -375,11 +380,11 @@ impl fmt::Display for AnomalyKind {
             Self::PaxEmptyValue(keyword) => write!(f, "pax header sets {} without a value", escaped_short(keyword)),
             Self::PaxGlobalValue(keyword, value) => write!(
                 f,
-                "global pax header sets {keyword} to \"{}\"; ignored here, but used by GNU tar and Python",
+                "global pax header sets {keyword} to \"{}\", which veritar ignores but GNU tar and Python use",
                 escaped(value)
             ),
             Self::PaxSize { pax, header } => {
-                write!(f, "size is {pax} in the pax header, used here, and {header} in the member header")
+                write!(f, "size is {pax} in the pax header, which veritar uses, but {header} in the member header")
             }
             Self::StarRealSize { pax, stored } => {
                 write!(f, "{stored} bytes are stored, but bsdtar restores {pax}, the SCHILY.realsize of the pax header")
@@ -388,7 +393,7 @@ impl fmt::Display for AnomalyKind {
             Self::AmbiguousName { field, chosen, other } => {
                 write!(
                     f,
-                    "{field} is \"{}\" here, \"{}\" for other readers",
+                    "{field} is \"{}\" for veritar, but \"{}\" for other readers",
                     escaped_short(chosen),
                     escaped_short(other)
                 )
@@ -397,7 +402,8 @@ impl fmt::Display for AnomalyKind {
             Self::NotUtf8(keyword) => write!(f, "{keyword} in the pax header is not UTF-8; its bytes are kept"),
             Self::RepeatedExtension(headers) => write!(
                 f,
-                "{headers} before one member; pax headers override GNU headers here, and later ones earlier ones"
+                "{headers} before one member; veritar prefers pax headers to GNU headers, and later headers to \
+                     earlier ones"
             ),
             Self::OrphanExtension => f.write_str("no member follows the extension header"),
             Self::InvalidNumber(field, error) => write!(f, "invalid {field} field: {error}"),
@@ -419,10 +425,10 @@ impl fmt::Display for AnomalyKind {
             }
             Self::ContinuedMember(offset) => {
                 f.write_str("member continues from another volume of a multi-volume archive")?;
-match offset {
-Some(offset) => write!(f, "; size of the part in earlier volumes: {offset} bytes"),
-None => Ok(()),
-}
+                match offset {
+                    Some(offset) => write!(f, "; size of the part in earlier volumes: {offset} bytes"),
+                    None => Ok(()),
+                }
             }
             Self::VolumeLabel(label, bytes) => {
                 write!(f, "volume label \"{}\"", escaped(label))?;
@@ -452,36 +458,47 @@ None => Ok(()),
                 f.write_str(if *has_payload { " with payload, which other readers parse as members" } else { "" })
             }
             Self::TrailingSlash { kind: EntryKind::Directory, .. } => f.write_str(
-                "typeflag of a regular file, but the name ends in a slash; read as a directory here, as a file by Python",
+                "typeflag of a regular file, but the name ends in a slash; veritar reads a directory, but Python \
+                     reads a file",
             ),
             Self::TrailingSlash { kind, .. } => {
-                write!(f, "name ends in a slash; read as {} here, as a directory by other readers", kind.as_str())
+                write!(
+                    f,
+                    "name ends in a slash; veritar reads it as {}, but other readers as a directory",
+                    kind.as_str()
+                )
             }
             Self::NulInName(name) => {
-                write!(f, "name contains a NUL: \"{}\"; truncated there, but kept whole by Python", escaped(name))
+                write!(
+                    f,
+                    "name contains a NUL: \"{}\"; veritar ends the name there, but Python keeps all of it",
+                    escaped(name)
+                )
             }
             Self::EmptyName => f.write_str("member has no name"),
             Self::UnexpectedPrefix(other) => write!(
                 f,
-                "prefix field is set, but not defined by the magic; ignored here, \"{}\" for other readers",
+                "prefix field is set, but this header format has none; veritar ignores it, but other readers see \
+                     \"{}\"",
                 escaped(other)
             ),
             Self::PrefixWithOddVersion(other) => write!(
                 f,
-                "prefix field is set, but the ustar version is not \"00\"; used here, \"{}\" for other readers",
+                "prefix field is set, but the ustar version is not \"00\"; veritar uses it, but other readers \
+                     see \"{}\"",
                 escaped(other)
             ),
             Self::LongStarPrefix(other) => write!(
                 f,
-                "prefix exceeds the 131 bytes of star's field; truncated here, \"{}\" for other readers",
+                "prefix exceeds the 131 bytes of star's field; veritar truncates it, but other readers see \"{}\"",
                 escaped(other)
             ),
             Self::LongPath(bytes) => write!(f, "path is {bytes} bytes long; Linux restores at most 4095"),
             Self::LongName(bytes) => write!(f, "name in the path is {bytes} bytes long; file systems allow 255"),
             Self::EmptyLink => f.write_str("symbolic link has no target"),
             Self::AccessTimes => f.write_str(
-                "members have an access time, as in incremental backups (`tar -G`): extract the archive with GNU tar or \
-                 bsdtar, because Python restores members below numeric folders",
+                "members have an access time, as in incremental backups (`tar -G`); extract the archive with GNU tar \
+                 or bsdtar, because Python puts the members in directories with numeric names",
             ),
             Self::Sparse { stored, size: Some(size) } => {
                 write!(f, "sparse file of {size} bytes; {stored} bytes are stored")
@@ -489,8 +506,8 @@ None => Ok(()),
             Self::Sparse { stored, size: None } => write!(f, "sparse file; {stored} bytes are stored"),
             Self::SkippedHole { limit, wanted } => write!(
                 f,
-                "no digest of this sparse file, because hashing its zeros takes long: {wanted} bytes of holes exceed the \
-                 hole-bytes limit of {limit}; raise it with --limit hole-bytes={wanted}"
+                "no digest of this sparse file was computed, because {wanted} bytes of holes exceed the hole-bytes \
+                 limit of {limit}; raise it with --limit hole-bytes={wanted}"
             ),
             Self::SparseMap(error @ SparseMapError::Short { .. }) => write!(f, "ambiguous sparse map: {error}"),
             Self::SparseMap(error) => write!(f, "invalid sparse map: {error}; stored bytes are read without holes"),

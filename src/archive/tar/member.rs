@@ -232,8 +232,8 @@ fn vendor_type(typeflag: u8) -> Option<&'static str> {
     match typeflag {
         b'A' => Some("an access control list of Solaris or AIX"),
         b'E' => Some("an extended attribute of Solaris or AIX"),
-        b'I' => Some("an inode without content, of star"),
-        b'N' => Some("a list of long names, of GNU tar before 1991"),
+        b'I' => Some("an inode without content, written by star"),
+        b'N' => Some("a list of long names, written by GNU tar before 1991"),
         _ => None,
     }
 }

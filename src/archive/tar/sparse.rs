@@ -57,7 +57,7 @@ pub enum SparseMapError {
         size: u64,
     },
     /// The number of regions differs from `GNU.sparse.numblocks`.
-    #[error("the number of regions is not the announced one")]
+    #[error("the number of regions differs from the declared number")]
     Count,
     /// The member is a link, a directory or the like. Readers give it different names.
     #[error("the member is not a file, and readers disagree on its name")]

@@ -100,7 +100,7 @@ impl CpioWalk<'_> {
         let WalkOptions { limits, depth, .. } = self.options;
         let offset = self.parser.offset();
         if u64::from(depth.0) >= limits.layers {
-            let message = format!("a further {format} part is not read; raise --limit layers=N");
+            let message = format!("a further {format} part was not read; raise --limit layers=N");
             self.sink.finding(&Finding::new(&code::LIMIT_REACHED, Location::at(depth, offset), message));
             return Ok(());
         }

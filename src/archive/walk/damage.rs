@@ -102,12 +102,12 @@ impl DamageContext {
         match (kind, self.lost.misaligned_header, &self.trailer) {
             (AnomalyKind::InvalidHeader { .. }, Some(bytes), _) => {
                 let cause = match depth {
-                    Depth(0) => "bytes were inserted before it, such as error output (`2>&1`), or removed",
+                    Depth(0) => "bytes before it were removed or inserted, such as error output (`2>&1`)",
                     // Most decoders continue after corrupted input, and then produce more or fewer bytes than the
                     // original had.
-                    _ => "the layer around the tar is damaged, or bytes were inserted before it or removed",
+                    _ => "the layer around the tar is damaged, or bytes before it were removed or inserted",
                 };
-                format!("; the next member header follows {bytes} bytes later, off a block boundary: {cause}")
+                format!("; the next member header follows {bytes} bytes later, not on a block boundary, so {cause}")
             }
             (AnomalyKind::TrailingData { .. }, _, TrailingData::LogText(line)) => {
                 format!("; it is log text, starting with {line}")

@@ -69,7 +69,7 @@ impl FrameSequence {
     fn describe_errors(&self) -> String {
         match &self.first_error_line {
             Some(line) => {
-                format!("; leave out the error stream (frames: {}), which starts with {line}", self.error_count)
+                format!(", and leave out the error stream (frames: {}), which starts with {line}", self.error_count)
             }
             None => String::new(),
         }

@@ -196,7 +196,7 @@ impl TraceData {
     fn describe_zeros(&self, run: &ZeroRun, other_runs: usize) -> String {
         let length = run.end.saturating_sub(run.start);
         let at_end = if run.end == self.end { ", up to the end of the file" } else { "" };
-        let others = if other_runs == 0 { String::new() } else { format!("; {other_runs} more such runs") };
+        let others = if other_runs == 0 { String::new() } else { format!(", and {other_runs} more runs of zeros") };
         format!("{length} zeros in place of data{at_end}{others}")
     }
 }

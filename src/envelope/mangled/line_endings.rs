@@ -118,7 +118,8 @@ impl LineEndingCounts {
             && self.distinct_values() == 255
         {
             let message = format!(
-                "the first {} bytes contain every byte value but the carriage return: all were removed",
+                "the first {} bytes contain every byte value except the carriage return, so all carriage returns \
+                     were removed",
                 self.bytes
             );
             return Some(Cause::new(&code::MANGLED_RETURNS, message));
@@ -139,9 +140,9 @@ pub(super) fn describe_unknown(head: &[u8]) -> Option<&'static str> {
     let mut counts = LineEndingCounts::default();
     counts.add(head);
     if counts.looks_random() {
-        Some("the content looks random: another program may have encrypted it")
+        Some("the content looks random, so another program may have encrypted it")
     } else if counts.lacks_curl_bytes() {
-        Some("there is no NUL, LF or CR: `curl --data @FILE` removes them, `curl --data-binary @FILE` does not")
+        Some("there is no NUL, LF or CR, which `curl --data @FILE` removes but `curl --data-binary @FILE` keeps")
     } else {
         None
     }

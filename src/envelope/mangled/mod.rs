@@ -82,8 +82,8 @@ pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
 pub fn describe_unknown(head: &[u8], is_header: IsHeader<'_>) -> Option<String> {
     if let Some(offset) = find_headers(head, is_header).next() {
         return Some(format!(
-            "the beginning of a tar is missing before its member at byte {offset}, as in a later part of `split`: join all parts \
-             (`cat PART… | veritar verify -`)"
+            "the file starts in the middle of a tar archive (first member at byte {offset}), like a later part from \
+             `split`; verify all parts together with `cat PART… | veritar verify -`"
         ));
     }
     line_endings::describe_unknown(head).map(str::to_owned)
@@ -96,7 +96,7 @@ pub fn diagnose_zero_start(head: &[u8]) -> Option<Cause> {
 
 /// The cause for a file of `length` zeros.
 pub fn all_zeros(length: u64) -> Cause {
-    Cause::new(&code::MANGLED_ZEROS, format!("the whole file is zeros ({length} bytes)"))
+    Cause::new(&code::MANGLED_ZEROS, format!("the file contains only zeros ({length} bytes)"))
 }
 
 /// The diagnosis for a missing member header.

@@ -198,7 +198,7 @@ pub(super) fn diagnose_message(head: &[u8]) -> Option<Cause> {
         return None;
     }
     let message = format!(
-        "the file is only a short text, such as a message of a program: {}",
+        "the file is only a short text, such as a message from a program: {}",
         quoted_first_line(head.trim_ascii_start())
     );
     Some(Cause::new(&code::SOURCE_NO_ARCHIVE, message))
@@ -311,7 +311,7 @@ fn describe_json(text: &[u8], line: &str) -> Cause {
             while read -r piece; do echo \"$piece\" | base64 --decode; done > snapshot.db` restores it";
         return Cause::new(&code::MANGLED_BASE64, message);
     } else if contains(b"\"veritar\"") {
-        "a receipt or report of veritar; the archive is the file without `.manifest.json`".to_owned()
+        "a veritar receipt or report; the archive is the file without `.manifest.json`".to_owned()
     } else if text.len() <= MAX_MESSAGE_BYTES && MESSAGE_KEYS.iter().any(|key| contains(key)) {
         return Cause::new(&code::MANGLED_JSON, format!("starts with {line}"));
     } else {

@@ -79,7 +79,9 @@ impl MessageKey {
 
     fn write_chunks(&self, mut aead: Aead, out: MessageOutput<'_>, content: WriteContent<'_>) -> io::Result<()> {
         random(&mut aead.salt).map_err(io_error)?;
-        let cipher = aead.chunk_cipher(&self.key.key).ok_or_else(|| io::Error::other("session key does not fit"))?;
+        let cipher = aead
+            .chunk_cipher(&self.key.key)
+            .ok_or_else(|| io::Error::other("session key does not match the cipher"))?;
         let parameters = self.packet.parameters.len().saturating_sub(aead.salt.len());
         let start = [self.packet.parameters.get(..parameters).unwrap_or_default(), &aead.salt].concat();
         write_packet(self.packet.tag, &start, out, &mut |out| {

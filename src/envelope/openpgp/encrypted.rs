@@ -198,7 +198,7 @@ impl EncryptedPacket<'_> {
             None => self.report.add_no_key(match reason {
                 // Without the end of the packet, a wrong passphrase cannot be distinguished from a damaged start.
                 NoKeyReason::PassphraseWrong(message) if !is_complete && !rejected.is_empty() => {
-                    NoKeyReason::PassphraseWrong(message + ", or the start of the message is damaged, too")
+                    NoKeyReason::PassphraseWrong(message + ", or the start of the message is also damaged")
                 }
                 reason => reason,
             }),

@@ -241,7 +241,9 @@ fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, key_stats: &Se
         return match passphrases {
             0 => NoKeyReason::PassphraseMissing(format!("{problem}; no passphrase given{recipients}")),
             1 => NoKeyReason::PassphraseWrong(format!("{problem}; wrong passphrase{recipients}")),
-            _ => NoKeyReason::PassphraseWrong(format!("{problem}; all {passphrases} passphrases wrong{recipients}")),
+            _ => {
+                NoKeyReason::PassphraseWrong(format!("{problem}; all {passphrases} passphrases are wrong{recipients}"))
+            }
         };
     }
     if let Some(algorithm) = &key_stats.unsupported {

@@ -343,7 +343,8 @@ impl Message {
             let head = self.reader.peek(512)?;
             if !head.is_empty() {
                 let data = describe_data(head);
-                let log = mangled::quoted_log_line(head).map_or_else(String::new, |line| format!(", a log: {line}"));
+                let log = mangled::quoted_log_line(head)
+                    .map_or_else(String::new, |line| format!(" from a log, starting with {line}"));
                 let offset = self.reader.input_position();
                 self.reader.drain()?;
                 let bytes = self.reader.input_position().saturating_sub(offset);

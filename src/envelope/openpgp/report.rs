@@ -196,7 +196,7 @@ impl ReportBuilder {
 
     pub(super) fn add_trailing_data(&mut self, offset: u64, message: String) {
         let is_damaged = self.encryption == Encryption::Decrypted(Some(IntegrityCheck::Failed));
-        let doubt = if is_damaged { " at first; they can be the rest of it, after a damaged length" } else { "" };
+        let doubt = if is_damaged { "; they may be the rest of the message if a length field is damaged" } else { "" };
         self.outer_findings.push(self.finding(&code::OPENPGP_TRAILING, offset, message + doubt));
     }
 
@@ -252,7 +252,7 @@ impl ReportBuilder {
             Encryption::Decrypted(Some(IntegrityCheck::Failed)) => {
                 let mut message = "integrity check failed".to_owned();
                 if self.is_key_uncertain {
-                    message += "; 1 in 65,536 wrong passphrases causes this, too";
+                    message += "; a wrong passphrase also causes this in 1 of 65,536 cases";
                 }
                 Some(self.finding(&code::OPENPGP_INTEGRITY, self.encrypted_offset, message))
             }
@@ -325,7 +325,7 @@ impl ReportBuilder {
             ("date", date),
             ("signers", (is_trusted && !self.issuers.is_empty()).then(|| self.issuers.join(", "))),
             ("recipients", self.recipients.clone()),
-            ("armor", self.is_armored.then(|| "yes; offsets count in the bytes it stands for".to_owned())),
+            ("armor", self.is_armored.then(|| "yes; offsets refer to the decoded bytes".to_owned())),
         ]
         .into_iter()
         .filter_map(|(name, value)| Some((name, value?)))

@@ -105,14 +105,15 @@ impl FileState {
         let now = Self::of(&file.metadata()?, &self.path);
         if now.bytes < self.bytes {
             let message = format!(
-                "the file was truncated from {} to {} bytes while it was read; verify it again when its writer is done",
+                "the file was truncated from {} to {} bytes while it was read; verify it again after it has been \
+                 written",
                 self.bytes, now.bytes
             );
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message));
         }
         if (now.bytes, now.modified) != (self.bytes, self.modified) {
             return Err(io::Error::other(
-                "the file was modified while it was read; verify it again when its writer is done",
+                "the file was modified while it was read; verify it again after it has been written",
             ));
         }
         // A path that no longer exists is not an error here, because a parent directory may have been renamed. Removing
@@ -123,7 +124,7 @@ impl FileState {
         }
         if now != *self {
             return Err(io::Error::other(
-                "the file, its name, links or permissions were changed while it was read; verify it again when that is done",
+                "the file's content, name, links or permissions were changed while it was read; verify it again",
             ));
         }
         Ok(())
@@ -213,7 +214,7 @@ impl Source for MappedFile {
         self.opened.check_unchanged(&self.file)?;
         if self.map.was_truncated() {
             return Err(io::Error::other(
-                "part of the file could not be read: the disk may be failing, see the kernel log",
+                "part of the file could not be read; check the kernel log, because the disk may be failing",
             ));
         }
         Ok(())

@@ -85,6 +85,6 @@ pub fn whole_content(source: &mut dyn Source) -> io::Result<Bytes> {
 }
 
 fn temporary_file_error(error: io::Error) -> io::Error {
-    let problem = format!("failed to write a temporary file: {error}; set TMPDIR to a folder with enough space");
+    let problem = format!("failed to write a temporary file: {error}; set TMPDIR to a directory with enough space");
     io::Error::new(error.kind(), problem)
 }

@@ -354,13 +354,13 @@ impl Joiner {
             if let (Some(tar), Some(header)) = (&self.tar, &volume.header)
                 && tar.mismatch(header).is_none()
             {
-                return format!("the order is wrong: name {} after {previous}", volume.name);
+                return format!("the order is wrong, so put {} after {previous}", volume.name);
             }
         }
         if self.tar.as_ref().is_some_and(TarPosition::is_at_end) {
-            return format!("name it before {previous} if it is a volume, or else list it on its own");
+            return format!("if it is a volume, put it before {previous}, and otherwise list it separately");
         }
-        format!("the volume after {previous} is missing, or was named before it")
+        format!("the volume after {previous} is missing, or was given before it")
     }
 
     /// Reports signs that `next` may be the wrong volume. These signs are too weak to end the stream. `previous` and
@@ -371,20 +371,21 @@ impl Joiner {
             && tar.is_stale(header)
         {
             let message =
-                format!("GNU tar refuses {name}: its header does not fit the volume before, {}", tar.describe());
+                format!("GNU tar refuses {name}: its header does not match the previous volume, {}", tar.describe());
             self.report(&code::VOLUME_STALE_HEADER, message);
         }
         if next.header.is_none() && names::skips_counter(previous, name) {
-            let message =
-                format!("by its name, {name} does not follow {previous}: a part is missing, or the order is wrong");
+            let message = format!(
+                "the name {name} does not follow {previous}, so a part may be missing or the order may be wrong"
+            );
             self.report(&code::VOLUME_DOUBTFUL, message);
         }
         if let Some(format) = layer
             && next.layer == Some(format)
         {
             let message = format!(
-                "both {previous} and {name} begin as {format}, unlike parts by `split`; list each archive on its own, or decode each \
-                 volume: `veritar list <(veritar cat FIRST) <(veritar cat NEXT)`"
+                "both {previous} and {name} begin as {format}, so they are not parts from `split`; list each archive \
+                 separately, or decode each volume with `veritar list <(veritar cat FIRST) <(veritar cat NEXT)`"
             );
             self.log.lock().hint.get_or_insert(self.finding(&code::VOLUME_DOUBTFUL, message));
         }

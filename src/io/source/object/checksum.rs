@@ -54,7 +54,8 @@ impl StoredChecksum {
             return Ok(());
         }
         let message = format!(
-            "the content does not match the {} that the store keeps; read it again, and if that does not help, get another copy",
+            "the content does not match the {} that the store recorded; try again, and get another copy if the \
+                 error persists",
             self.name
         );
         Err(io::Error::new(io::ErrorKind::InvalidData, message))

@@ -16,18 +16,21 @@ const STATUS_PREFIX: &str = "Server returned non-2xx status code: ";
 const ADVICE: &[(&[&str], &str)] = &[
     (
         &["ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired"],
-        "the credentials have expired: renew them, and run it again",
+        "renew the expired credentials and try again",
     ),
     (
         &["InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "AuthenticationFailed", "InvalidSecurity"],
         "check the credentials, and that they belong to this store",
     ),
-    (&["AccessDenied", "AuthorizationFailure", "AuthorizationPermissionMismatch"], "these credentials do not allow it"),
+    (
+        &["AccessDenied", "AuthorizationFailure", "AuthorizationPermissionMismatch"],
+        "use credentials that allow this operation",
+    ),
     (
         &["ObjectLockConfigurationNotFoundError"],
         "turn on object lock for the bucket (`aws s3api put-object-lock-configuration`), or leave out --object-lock",
     ),
-    (&["RequestTimeTooSkewed"], "set the clock of this machine"),
+    (&["RequestTimeTooSkewed"], "correct the clock of this machine"),
     (&["NoSuchBucket", "ContainerNotFound"], "check the name of the bucket"),
     (
         &["PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException"],
@@ -38,7 +41,10 @@ const ADVICE: &[(&[&str], &str)] = &[
 
 /// A truncated listing without a continuation token. If it were accepted, archives would be skipped silently.
 #[derive(Debug, thiserror::Error)]
-#[error("the store sent a part of the list, and no token for the rest; update the store, or verify smaller folders")]
+#[error(
+    "the store sent an incomplete listing without a continuation token; update the store, or verify smaller \
+     directories"
+)]
 pub(super) struct IncompleteList;
 
 /// Whether the request failed without any response from the server.
@@ -107,7 +113,7 @@ fn reason(cause: &str) -> String {
         return format!("the server answered {status}; try again later, or check the address");
     }
     let cause: String = cause.chars().take(MAX_REASON_CHARS).collect();
-    format!("unexpected answer from the server: {cause}; download the file, and verify it there")
+    format!("unexpected answer from the server: {cause}; download the file and verify the local copy")
 }
 
 /// Iterates over an error and its causes, from the outermost to the innermost.

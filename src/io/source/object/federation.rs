@@ -77,9 +77,7 @@ impl ExternalAccount {
             serde_json::from_value(file).map_err(|_| "a field is missing or has another type".to_owned())?;
         let source = &file.credential_source;
         if source.file.is_none() && source.url.is_none() {
-            return Err(
-                "its identity token comes from a program or certificate, and not from a file or address".to_owned()
-            );
+            return Err("its identity token comes from a program or certificate, not from a file or URL".to_owned());
         }
         let addresses = [Some(&file.token_url), file.service_account_impersonation_url.as_ref(), source.url.as_ref()];
         for address in addresses.into_iter().flatten() {
@@ -193,7 +191,7 @@ async fn send(
 
     let response = http_client()?.execute(request).await.map_err(|_| failed("no answer; check the network"))?;
     let status = response.status();
-    let body = response.into_body().bytes().await.map_err(|_| failed("the answer was cut off"))?;
+    let body = response.into_body().bytes().await.map_err(|_| failed("the answer was truncated"))?;
     if status.is_success() {
         return Ok(body.to_vec());
     }

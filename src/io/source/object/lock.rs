@@ -65,7 +65,7 @@ impl ObjectUrl {
         // A store without locks may ignore the query parameter and still answer with success. Such a store would treat
         // the PUT request for a lock as an upload and overwrite the object, so an explicit confirmation is required.
         if element(&response, "ObjectLockEnabled") != Some("Enabled") {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "the store does not know object locks"));
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "the store does not support object locks"));
         }
         let days = |name: &str| element(&response, name)?.trim().parse::<u32>().ok();
         let days = days("Days").or_else(|| days("Years").map(|years| years.saturating_mul(365)));
@@ -117,7 +117,7 @@ impl ObjectUrl {
     /// Sends a signed request for the subresource `query` of an object or bucket, and returns the body of the response.
     async fn request(&self, method: Method, path: &Path, query: &str, body: String) -> io::Result<String> {
         if self.scheme != Scheme::S3 {
-            let message = "only s3:// has object locks; set a retention policy for the bucket instead";
+            let message = "object locks are only supported for s3://; set a retention policy for the bucket instead";
             return Err(io::Error::new(io::ErrorKind::Unsupported, message));
         }
         // Connecting first gives a clear error if there are no credentials.
@@ -213,12 +213,13 @@ fn check_compatible(default: ObjectLock, requested: ObjectLock) -> io::Result<()
     let (default_days, requested_days) = (days(default), days(requested));
     let message = match (default.mode, requested.mode) {
         (ObjectLockMode::Compliance, ObjectLockMode::Governance) if requested.duration > default.duration => format!(
-            "the bucket locks new objects itself (compliance, {default_days} days), and cannot change that to governance for longer; \
-             use --object-lock compliance:{requested_days}d, or governance:{default_days}d"
+            "the bucket locks new objects itself (compliance, {default_days} days), and this cannot be changed to a \
+             longer governance lock; use --object-lock compliance:{requested_days}d, or governance:{default_days}d"
         ),
         (ObjectLockMode::Governance, ObjectLockMode::Compliance) if requested.duration < default.duration => format!(
-            "the bucket locks new objects itself (governance, {default_days} days), and cannot change that to a shorter compliance lock; \
-             use --object-lock governance:{requested_days}d, or shorten the default lock of the bucket"
+            "the bucket locks new objects itself (governance, {default_days} days), and this cannot be changed to a \
+             shorter compliance lock; use --object-lock governance:{requested_days}d, or shorten the default lock of \
+             the bucket"
         ),
         _ => return Ok(()),
     };

@@ -72,7 +72,7 @@ impl Profile {
         let name = &self.name;
         let advice = format!("run `eval \"$(aws configure export-credentials --profile {name} --format env)\"` first");
         if self.get("aws_access_key_id").is_none() {
-            return Err(io::Error::other(format!("the AWS profile {name} gets its keys by {key}; {advice}")));
+            return Err(io::Error::other(format!("the AWS profile {name} gets its keys from {key}; {advice}")));
         }
         if key == "role_arn" {
             warn(format!(
@@ -101,7 +101,7 @@ fn file(variable: &str, name: &str) -> io::Result<Sections> {
         io::Error::other(format!("line {line} of {} is not valid in a file of AWS profiles", path.display()))
     })?;
     if let Some(line) = first_ignored_line {
-        warn(format!("line {line} of {} is ignored: it sets nothing", path.display()));
+        warn(format!("line {line} of {} is ignored because it is not a setting", path.display()));
     }
     Ok(sections)
 }

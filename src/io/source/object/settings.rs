@@ -78,7 +78,7 @@ async fn check_credentials<T>(provider: &dyn CredentialProvider<Credential = T>,
 }
 
 pub(super) fn no_credentials(advice: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::PermissionDenied, format!("there are no credentials for it; {advice}"))
+    io::Error::new(io::ErrorKind::PermissionDenied, format!("no credentials were found; {advice}"))
 }
 
 /// Fails if `address` is not a valid HTTP URL, because `object_store` would panic.

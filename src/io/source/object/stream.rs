@@ -176,7 +176,7 @@ impl ReadAt for Arc<Object> {
     fn read_inside(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         if !self.has_ranges {
             return Err(io::Error::other(
-                "the server cannot send parts of files; download the archive and the files beside it",
+                "the server cannot send parts of files; download the archive and its sidecar files",
             ));
         }
         let pool = BufferPool::new(CHUNK_BYTES.min(buffer.len()));
@@ -231,7 +231,7 @@ async fn receive(
             range.start += bytes.len() as u64;
             if range.start > range.end {
                 return Err(io::Error::other(
-                    "the server sent more than was requested; download the file, and verify it there",
+                    "the server sent more than was requested; download the file and verify the local copy",
                 ));
             }
             let mut rest = &bytes[..];
@@ -262,6 +262,6 @@ async fn receive(
     let missing = range.end - range.start;
     Err(io::Error::new(
         io::ErrorKind::UnexpectedEof,
-        format!("the server sent {missing} bytes less than it announced; try again later"),
+        format!("the server sent {missing} bytes fewer than it announced; try again later"),
     ))
 }
