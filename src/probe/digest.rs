@@ -13,7 +13,8 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "digest",
-    about: "a file that others refer to by its path or its SHA-256, as `sha256:…`; if its name is a SHA-256, that must match",
+    about: "lets other members refer to a file by its path or by its SHA-256, as `sha256:…`. If the file name is a \
+            SHA-256, it must match the content",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(DigestProbe::new(input)))
 };

@@ -12,13 +12,14 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "docker-inspect",
-    about: "the output of `docker inspect` for one container: valid JSON about the container named in the file name",
+    about: "checks the output of `docker inspect` for one container. It must be valid JSON, and describe the \
+            container that the file is named after",
     facts: &[
         ("container", "container name"),
         ("image", "image of the container"),
         ("version", "UCP version, from the label `com.docker.ucp.version`"),
         ("instance", "cluster ID, from the label `com.docker.ucp.InstanceID`"),
-        ("advertise-address", "address or host name advertised by its arguments or environment"),
+        ("advertise-address", "address or host name that the container advertises in its arguments or environment"),
     ],
     ..ProbeKind::new(|input| {
         let container = expected_container(input);

@@ -17,9 +17,12 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "mydumper-file",
-    about: "a file by mydumper. A `[[reference]]` from these members to themselves checks that each table with rows has a \
-            definition, and that each table in `metadata` has its files",
-    facts: &[("table-list", "for `metadata`: `yes` if it lists the tables, otherwise `no`")],
+    about: "checks a file written by mydumper. A `[[reference]]` from these members to themselves checks that each \
+            table with rows has a definition, and that the files of each table in `metadata` exist",
+    facts: &[(
+        "table-list",
+        "`yes` if the file `metadata` lists the tables, otherwise `no`; only reported for that file",
+    )],
     ..ProbeKind::new(|input| {
         let directory = parent_path(input.path).to_vec();
         let name = String::from_utf8_lossy(base_name(input.path));

@@ -57,7 +57,7 @@ impl DumpObjects {
         }
         match (self.tables, self.has_rows) {
             (0, false) if !self.has_others => {
-                result.add_fault(&code::DUMP_NO_TABLE, None, "the dump is complete, and has no table")
+                result.add_fault(&code::DUMP_NO_TABLE, None, "the dump is complete, but contains no tables")
             }
             (1.., false) => {
                 result.add_fault(&code::DUMP_NO_ROWS, None, no_rows(self.tables));
@@ -69,7 +69,7 @@ impl DumpObjects {
             && let Some(schema) = &self.missing_schema
         {
             let message =
-                format!("the dump has tables in the schema {}, and does not create it", escaped_short(schema));
+                format!("the dump has tables in the schema {}, but does not create that schema", escaped_short(schema));
             result.add_fault(&code::DUMP_NO_SCHEMA, None, message);
         }
     }
@@ -77,5 +77,5 @@ impl DumpObjects {
 
 /// The message about a dump whose tables are all empty.
 pub(crate) fn no_rows(tables: u64) -> String {
-    format!("the dump creates {}, and has no row", counted(tables, "table"))
+    format!("the dump creates {}, but contains no rows", counted(tables, "table"))
 }

@@ -47,7 +47,10 @@ impl ProbeSpec {
         } else {
             result.evidence = probe.evidence_from_path();
             let target = escaped_short(entry.link);
-            let message = format!("content not checked by the probe {}: hard link to {target}", self.kind.name);
+            let message = format!(
+                "content not checked by the probe {} because the member is a hard link to {target}",
+                self.kind.name
+            );
             result.add_fault(&code::PROBE_HARD_LINK, None, message);
         }
         Some(result)

@@ -12,7 +12,8 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "secrets",
-    about: "private keys and tokens in the first 64 KiB of a member, reported by kind and never by value",
+    about: "looks for private keys and tokens in the first 64 KiB of a member. It reports the kind of each secret, \
+            never its value",
     facts: &[("secret", "each kind of secret found, and whether it is encrypted")],
     ..ProbeKind::new(|_| Box::new(SecretsProbe(SecretScanner::default())))
 };

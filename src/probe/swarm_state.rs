@@ -13,7 +13,8 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-state",
-    about: "reads `docker-state.json` (addresses of a Swarm node) or `state.json` (the managers it knows)",
+    about: "reads `docker-state.json` (the addresses of a Swarm node) or `state.json` (the managers that the node \
+            knows)",
     facts: &[
         ("advertise-address", "address that other nodes use; a restored node needs the same one"),
         ("listen-address", "address that the node listens on"),
@@ -21,7 +22,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("data-path-address", "address for overlay network traffic, if set"),
         ("remote-address", "manager through which the node joined; none on the first node"),
         ("managers", "number of known managers"),
-        ("manager", "node ID of a known manager; one fact each"),
+        ("manager", "node ID of each known manager"),
     ],
     ..ProbeKind::new(|input| {
         let file = StateFile::of_path(input.path);
@@ -166,11 +167,11 @@ fn read_node_state(state: &Map<String, Value>, result: &mut ProbeResult) {
 fn check_addresses(state: &Map<String, Value>, result: &mut ProbeResult) {
     let listen = text(state, "ListenAddr").unwrap_or_default();
     if !listen.is_empty() && !has_port(listen) {
-        let message = "ListenAddr is not an address with a port; the manager cannot start";
+        let message = "ListenAddr is not an address with a port, so the manager cannot start";
         result.add_fault(&code::SWARM_STATE_DAMAGED, None, message);
     } else if listen.is_empty() && text(state, "LocalAddr").unwrap_or_default().is_empty() {
         // The engine derives the local address from ListenAddr.
-        let message = "ListenAddr and LocalAddr are missing; the engine cannot start";
+        let message = "ListenAddr and LocalAddr are missing, so the engine cannot start";
         result.add_fault(&code::SWARM_STATE_DAMAGED, None, message);
     } else {
         for field in ["AdvertiseAddr", "ListenAddr", "LocalAddr"] {

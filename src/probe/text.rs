@@ -8,19 +8,21 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "text",
-    about: "a text file: valid UTF-8 or ASCII, without control characters other than tab, CR and LF",
+    about: "checks a text file. It must be valid UTF-8 or ASCII, and contain no control characters other than tab, \
+            CR and LF",
     settings: &[
         ("encoding", "`utf-8` (the default, with or without byte order mark) or `ascii`"),
         ("empty", "`allowed` (the default) or `refused`"),
         (
             "facts",
-            "`NAME=START` reports the rest of the first line that begins with START as fact NAME; `NAME=` the whole first line",
+            "`NAME=START` finds the first line that begins with START, and reports the rest of that line as fact \
+             NAME; `NAME=` reports the entire first line",
         ),
     ],
     facts: &[
         ("encoding", "`ascii`, `utf-8`, or `utf-8 with byte order mark`; missing if the file is empty"),
         ("line-ends", "`lf`, `crlf`, `cr`, `mixed`, or `none`"),
-        ("lines", "number of lines, including a last line without line end"),
+        ("lines", "number of lines, including a last line that has no line ending"),
     ],
     check_settings: |settings| Settings::parse(settings).map(drop),
     // The settings were checked with the rule.
@@ -46,7 +48,7 @@ impl Settings {
         for text in settings.get("facts").into_iter().flatten() {
             match text.split_once('=') {
                 Some((name, start)) if !name.is_empty() => facts.push((name.to_owned(), start.to_owned())),
-                _ => return Err(format!("{text:?} is not NAME=START")),
+                _ => return Err(format!("{text:?} does not have the form NAME=START")),
             }
         }
 

@@ -91,7 +91,7 @@ impl BackupManifest {
         }
         for part in missing {
             let message = format!(
-                "{}.tar is missing beside this archive, but {} lists its files",
+                "there is no {}.tar next to this archive, but {} lists its files",
                 part.stem(),
                 POSTGRES_MANIFEST
             );
@@ -166,7 +166,7 @@ pub(crate) fn manifest_comparison(name: String, usage: ManifestUse, findings: &[
             (None, "not all members were compared with checksums, so they may be damaged")
         }
         ManifestUse::Compared => {
-            (Some(true), "the members have these checksums, which excludes bit rot but not tampering")
+            (Some(true), "the members match these checksums, which rules out bit rot but not tampering")
         }
     };
     Comparison { with: name, agrees, meaning, backup_time: None }

@@ -241,7 +241,7 @@ impl ReadArchive {
     /// Warns that an SQLite database has a write-ahead log whose changes were not checked.
     fn unapplied_log(&self, rules: &Evaluation) -> Option<Finding> {
         let is_database = rules.rule_sets.iter().any(|set| set.id == "sqlite");
-        let message = "a file with the ending -wal is beside the database: it has changes that are not checked";
+        let message = "the -wal file next to the database contains changes that were not checked";
         (self.has_write_ahead_log && is_database).then(|| Finding::new(&code::SQLITE_LOG, Location::whole(), message))
     }
 }
@@ -260,13 +260,13 @@ fn allows_zeros_at_end(set: &RuleSet) -> bool {
 /// Explains why an archive with these members has nothing to restore.
 fn describe_missing_data(members: &MemberCounts) -> &'static str {
     if members.directories == members.entries {
-        "it has directories, and nothing in them"
+        "it contains only empty directories"
     } else if members.files == 0 {
-        "it has only links, and not the files that they point to"
+        "it contains only links, not the files that they point to"
     } else if members.content_bytes == 0 {
         "all files in it are empty"
     } else {
-        "no file in it has usable content: each is empty, has only zeros, or is not what its name says"
+        "no file in it has usable content: each is empty, contains only zeros, or is not what its name suggests"
     }
 }
 
@@ -314,13 +314,13 @@ fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
     // The prefix also keeps a name such as `-a.sql` from being parsed as an option.
     let pattern = shell_quoted(&format!("./{literal}"));
     let situation = match is_directory {
-        true => "the problem is in this file only",
-        false => "the outer archive is intact, so this member was like this when it was packed",
+        true => "The problem affects only this file.",
+        false => "The outer archive is intact, so this member already had the problem when it was archived.",
     };
     let advice =
-        if finding.code.on_error == code::OnError::Fail { "replace it at its source" } else { finding.code.fix };
+        if finding.code.on_error == code::OnError::Fail { "Replace it at its source." } else { finding.code.fix };
     finding.fix = Some(format!(
-        "{situation}; {advice}, or, if it does not matter (such as test data), use `--skip-content {pattern}`"
+        "{situation} {advice} If the problem does not matter, as with test data, use `--skip-content {pattern}`."
     ));
 }
 

@@ -100,10 +100,11 @@ impl PackedDirectory {
         };
         let in_use = if is_engine_running {
             let message =
-                "docker is running and writes to this folder; stop docker and verify it again, or verify a backup";
+                "Docker is running and writes to this directory; stop Docker and verify it again, or verify a backup";
             Some(message.to_owned())
         } else {
-            change.map(|change| format!("{change}; stop the program that writes to this folder, and verify it again"))
+            change
+                .map(|change| format!("{change}; stop the program that writes to this directory, and verify it again"))
         };
 
         let mut archive = archive?;

@@ -179,7 +179,7 @@ impl Events {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let is_at_end_of_member = !buffer.is_empty() && !self.fill();
         if is_at_end_of_member && self.is_truncated {
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive ends within this member"));
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the archive is truncated inside this member"));
         }
         let bytes = self.chunk.len().min(buffer.len());
         let (buffer, _) = buffer.split_at_mut(bytes);

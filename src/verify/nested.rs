@@ -156,15 +156,16 @@ impl Reading {
                 }
             };
         let mut result = result.settle();
-        let message = format!("read for its member {}", escaped(&member));
+        let message = format!("this archive was read to reach its member {}", escaped(&member));
         result.outcome.findings.push(Finding::new(&code::NESTED_CONTAINER, Location::whole(), message));
         Ok(OuterArchive { file_name, result })
     }
 }
 
 fn too_deep(archive: String, wanted: usize, limit: u64) -> ReadOutcome {
-    let message =
-        format!("{wanted} nested archives, at most {limit} allowed; --limit nested-archives={wanted} allows more");
+    let message = format!(
+        "{wanted} archives are nested, but the limit is {limit}; use --limit nested-archives={wanted} to allow them"
+    );
     let findings = vec![Finding::new(&code::LIMIT_REACHED, Location::whole(), message)];
     ReadOutcome { archive, findings, ..ReadOutcome::default() }
 }
@@ -248,9 +249,8 @@ impl MemberExtractor {
             (true, false) => (&code::NESTED_MISSING, format!("{path} is not a regular file and has no content")),
             (true, true) => {
                 let replacement = self.replacement.as_ref()?;
-                let message = format!(
-                    "the first {path} was read, but it is replaced by a later member, {replacement}, in a restore"
-                );
+                let message =
+                    format!("the first {path} was read, but a restore replaces it with a later member, {replacement}");
                 (&code::NESTED_TWICE, message)
             }
         };

@@ -96,9 +96,9 @@ impl Advice<'_> {
         let assessment = parity.assess_file(&*content)?;
 
         let refusal = if assessment.is_intact {
-            "do not help: it was like this when they were written".to_owned()
+            "cannot repair it, because it was already in this state when they were written".to_owned()
         } else if !assessment.suffices() {
-            format!("do not suffice: {assessment}")
+            format!("are not sufficient to repair it: {assessment}")
         } else if let Some(reason) = self.stale_reason(&parity, &*content, &assessment)? {
             format!("are probably stale (from an earlier backup): {reason}")
         } else {
@@ -106,10 +106,10 @@ impl Advice<'_> {
             let condition = if was_tried { "" } else { " if they were written for this version of it" };
             let command = format!("veritar repair {} --to FILE", shell_quoted(&self.archive.name()));
             let message =
-                format!("the PAR2 files beside the archive suffice{condition}: {assessment}; run `{command}`");
+                format!("the PAR2 files next to the archive can repair it{condition} ({assessment}); run `{command}`");
             return Ok(Some((&code::SOURCE_REPAIRABLE, message)));
         };
-        Ok(Some((&code::SOURCE_NOT_REPAIRABLE, format!("the PAR2 files beside the archive {refusal}"))))
+        Ok(Some((&code::SOURCE_NOT_REPAIRABLE, format!("the PAR2 files next to the archive {refusal}"))))
     }
 
     /// Returns the reason why `repair` would refuse the PAR2 files, as far as it can be known without writing a file.
@@ -125,7 +125,7 @@ impl Advice<'_> {
         let recorded_sizes = || self.records.iter().flat_map(Record::digests).map(|digest| digest.bytes);
         let is_other_size = |bytes: Option<u64>| bytes.is_some_and(|bytes| bytes != assessment.original_bytes);
         if recorded_sizes().next().is_some() && recorded_sizes().all(is_other_size) {
-            return Ok(Some("they are for a file with another size than the recorded one".to_owned()));
+            return Ok(Some("they describe a file whose size differs from the recorded size".to_owned()));
         }
         if !is_trial_affordable(content, assessment) {
             return Ok(None);

@@ -57,20 +57,20 @@ impl<'a> RelaxedChecks<'a> {
                 false => !applied.is_only_match,
             };
             if has_built_in_id || displaces_other_set() {
-                relaxed.push(format!("rules of {file} replace the built-in ones"));
+                relaxed.push(format!("the rules in {file} replace the built-in rules"));
             }
             relaxed.extend(set.lowered_severities().map(|lowered| format!("{} by {file}", describe_lowering(lowered))));
         }
 
         let skipped = options.judged_content.excluded().iter();
-        relaxed.extend(skipped.map(|pattern| format!("content of {} not judged", escaped(pattern.as_bytes()))));
+        relaxed.extend(skipped.map(|pattern| format!("content of {} not checked", escaped(pattern.as_bytes()))));
         let limits = options.read.limits.changed();
         relaxed.extend(limits.map(|(name, value, default)| format!("limit {name} set to {value} (default {default})")));
         if options.read.trust.allow_unauthenticated {
             relaxed.push("encrypted content without integrity protection accepted".to_owned());
         }
         if let Some(time) = options.read.restore_time.and_then(|time| jiff::Timestamp::from_second(time).ok()) {
-            relaxed.push(format!("certificates and ages judged for a restore at {time}, not now"));
+            relaxed.push(format!("certificates and ages checked for a restore at {time} instead of now"));
         }
         relaxed
     }

@@ -224,7 +224,7 @@ impl ComparedRecords {
             let is_mismatch = comparison.agrees == Some(false);
             let is_outdated = is_mismatch && has_matching_digest && record.may_be_outdated();
             if is_outdated {
-                comparison.meaning = "outdated: another record has the digest of this file";
+                comparison.meaning = "outdated, because another recorded digest matches this file";
             } else {
                 compared.findings.extend(findings);
             }
@@ -278,9 +278,9 @@ impl ReadOutcome {
 
         let is_message = self.layers.iter().any(|layer| layer.format == Format::OpenPgp);
         let problem = if is_message {
-            "not signed by one of them"
+            "not signed with any of them"
         } else {
-            "not signed: it is not an OpenPGP message, and has no signature file beside it"
+            "not signed: it is not an OpenPGP message, and there is no signature file next to it"
         };
         let message = format!("certificates were given, but the archive is {problem}");
         self.findings.push(Finding::new(&code::OPENPGP_UNSIGNED, Location::whole(), message));
@@ -300,7 +300,7 @@ impl ReadOutcome {
         let needs_protection = self.encryption == RequiredEncryption::Mandatory && self.summary.is_some();
         if needs_protection && !is_protected {
             let message =
-                "the archive should be encrypted, as its name says, but is not; the passphrase or key was not used";
+                "the archive is not encrypted, although its name says it is; the passphrase or key was not used";
             self.findings.push(Finding::new(&code::OPENPGP_NOT_ENCRYPTED, Location::whole(), message));
         }
     }

@@ -9,7 +9,7 @@ pub struct SeverityOverrides(Vec<(&'static Code, Severity)>);
 
 /// The error for an attempt to lower the severity of a code that reports damage or unread bytes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{} cannot be lowered: an archive that is damaged or was not read never passes", .0.id)]
+#[error("{} cannot be lowered, because an archive that is damaged or was not read must never pass", .0.id)]
 pub struct SeverityLocked(pub &'static Code);
 
 impl SeverityOverrides {

@@ -30,12 +30,12 @@ const LOGS: [(&str, &Code, &str); 2] = [
     (
         "-journal",
         &code::SQLITE_JOURNAL,
-        "the database was copied during a transaction: restore it together with the file beside it that ends with -journal",
+        "the database was copied during a transaction; restore it together with the -journal file next to it",
     ),
     (
         "-wal",
         &code::SQLITE_LOG,
-        "the last changes are in the file beside the database that ends with -wal: restore both together",
+        "the latest changes are in the -wal file next to the database; restore both files together",
     ),
 ];
 

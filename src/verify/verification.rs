@@ -127,7 +127,7 @@ fn read_with_sidecars(
         return read_directory(directory, &archive, options, secrets, member_digests);
     }
     if path.is_directory() {
-        let message = "it is a folder, and no backup that a rule set recognises; name a backup in it";
+        let message = "it is a directory that no rule set recognises as a backup; specify a backup file inside it";
         return Err(input_error(io::Error::other(message)));
     }
 
@@ -157,7 +157,8 @@ fn read_directory(
     })?;
 
     if !archive.records.is_empty() {
-        let message = "not compared with the given digests: a folder has none; put their list into it, as SHA256SUMS";
+        let message = "the given digests were not compared, because a directory has no digest; put a list of \
+            checksums named SHA256SUMS into the directory";
         let finding = Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), message);
         read.sidecar_findings.push(finding.with_severity(Severity::Error));
     }

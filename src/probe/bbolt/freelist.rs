@@ -17,9 +17,9 @@ const NUMBER_BYTES: usize = 8;
 pub(super) enum FreelistError {
     #[error("not a freelist page")]
     NotAFreelist,
-    #[error("its overflow pages reach past the last page")]
+    #[error("its overflow pages extend past the last page")]
     Overflow,
-    #[error("counts {0} pages, more than fit into it")]
+    #[error("states {0} pages, which is more than it can hold")]
     Count(u64),
     #[error("lists page {0}, which cannot be free")]
     Outside(u64),

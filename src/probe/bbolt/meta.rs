@@ -52,7 +52,7 @@ pub(super) struct Meta {
 pub(super) enum MetaError {
     #[error("all zeros instead of a magic number")]
     Zeros,
-    #[error("written on a big-endian machine, readable only on one")]
+    #[error("written on a big-endian machine, and can only be read on such a machine")]
     BigEndian,
     #[error("magic number is {0:#010x}, expected {expected:#010x}", expected = MAGIC)]
     Magic(u32),

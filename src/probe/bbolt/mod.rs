@@ -34,9 +34,9 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     settings: &[("empty", "`allowed` accepts an empty file, in which bbolt creates a new database")],
     facts: &[
         ("page-size", "page size in bytes"),
-        ("pages", "pages up to the high-water mark; the file may be longer"),
+        ("pages", "number of pages up to the high-water mark; the file may be longer"),
         ("txid", "ID of the last transaction"),
-        ("free-pages", "pages on the freelist, if the database has one"),
+        ("free-pages", "number of pages on the freelist, if the database has one"),
         ("buckets", "number of buckets, nested ones included"),
         ("keys", "number of keys in all buckets, not counting the names of buckets"),
     ],
@@ -203,7 +203,7 @@ pub(crate) fn check_database<'a, S: KeySummary>(
         result.add_fault(&code::BBOLT_TRUNCATED, reader.bytes(), message);
     }
     if reader.is_limit_reached {
-        let message = "more pages, or references between them, than allowed; raise --limit bbolt-pages=N";
+        let message = "the database has too many pages or references between pages; raise --limit bbolt-pages=N";
         result.add_fault(&code::LIMIT_REACHED, None, message);
     }
     Some(TreeCheck::new(reader, &meta, result).run(is_truncated))
@@ -214,7 +214,7 @@ fn check_metas<S: KeySummary>(reader: &DatabaseReader<S>, result: &mut ProbeResu
     let page_size = reader.meta.as_ref().map_or(0, |meta| meta.page_size);
     let Some(meta) = reader.meta.clone().or_else(|| reader.any_valid_meta()) else {
         let message = match &reader.metas {
-            [Some(Err(error)), _] => format!("both meta pages are invalid; the first: {error}"),
+            [Some(Err(error)), _] => format!("both meta pages are invalid (first meta page: {error})"),
             _ => format!("truncated after {} bytes, inside the first meta page", reader.bytes()),
         };
         result.add_fault(&code::BBOLT_META, 0, message);
@@ -224,8 +224,10 @@ fn check_metas<S: KeySummary>(reader: &DatabaseReader<S>, result: &mut ProbeResu
         let offset = if index == 0 { 0 } else { page_size };
         match parsed {
             Some(Err(error)) => {
-                let message =
-                    format!("meta page {index}: {error}; bbolt uses the other one, of transaction {}", meta.txid);
+                let message = format!(
+                    "meta page {index}: {error}; bbolt uses the other meta page, which is from transaction {}",
+                    meta.txid
+                );
                 result.add_fault(&code::BBOLT_META_COPY, offset, message);
             }
             Some(Ok(_)) if reader.has_valid_headers.get(index) == Some(&false) => {

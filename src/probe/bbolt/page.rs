@@ -50,17 +50,17 @@ impl PageHeader {
 /// A structural error in a branch or leaf page. The number in a variant is the index of the faulty element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub(super) enum PageError {
-    #[error("its overflow pages reach past the last page")]
+    #[error("its overflow pages extend past the last page")]
     Overflow,
-    #[error("header counts more elements than fit into the page")]
+    #[error("header states more elements than fit into the page")]
     Count,
     #[error("no elements")]
     EmptyBranch,
-    #[error("header counts no elements, but there are some")]
+    #[error("header states that there are no elements, but the page has some")]
     Uncounted,
     #[error("element {0} does not start where the previous one ends")]
     Start(u16),
-    #[error("element {0} reaches past the end of the page")]
+    #[error("element {0} extends past the end of the page")]
     End(u16),
     #[error("key of element {0} is longer than {max} bytes", max = MAX_KEY_BYTES)]
     LongKey(u16),

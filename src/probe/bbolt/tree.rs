@@ -214,7 +214,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
 
         let problem = match page.page_type {
             PageType::Branch | PageType::Leaf => None,
-            PageType::Unknown => Some("whose header has another page number"),
+            PageType::Unknown => Some("whose header has a different page number"),
             PageType::InvalidFlags => Some("whose header has invalid flags"),
             PageType::Meta => Some("which is a meta page"),
             PageType::Freelist => Some("which is a freelist page"),
@@ -284,7 +284,7 @@ impl<'a, 'r, S: KeySummary> TreeCheck<'a, 'r, S> {
         }
 
         if let Err(used) = self.mark(number, list.span, PageUse::Freelist) {
-            let message = format!("freelist on page {page} reaches over page {used}, which is in use");
+            let message = format!("freelist on page {page} overlaps page {used}, which is in use");
             self.fault(&code::BBOLT_FREELIST, page, message);
         }
         for free in &list.free_pages {

@@ -19,7 +19,7 @@ impl ChecksumAlgorithms {
         for name in names {
             let Some(algorithm) = ChecksumAlgorithm::from_name(name) else {
                 return Err(format!(
-                    "{name:?} is no algorithm; use crc32c, md5, sha1, sha224, sha256, sha384 or sha512"
+                    "unknown algorithm {name:?}; use crc32c, md5, sha1, sha224, sha256, sha384 or sha512"
                 ));
             };
             algorithms = algorithms.with(algorithm);

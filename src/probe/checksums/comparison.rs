@@ -65,7 +65,8 @@ impl ChecksumComparison {
     pub fn finish(&self, archive: &ArchiveFiles) -> Vec<ComparedFault> {
         let mut faults = Faults::default();
         if archive.is_full() || self.held_bytes.saturating_add(archive.members().held_bytes()) > self.max_bytes {
-            let message = "checksums not compared: too many files (--limit checksum-bytes=N)".to_owned();
+            let message =
+                "checksums not compared because there are too many files; raise --limit checksum-bytes=N".to_owned();
             faults.add(&code::LIMIT_REACHED, None, message);
             return faults.kept;
         }
@@ -79,7 +80,7 @@ impl ChecksumComparison {
         let is_part_of_backup = disk.has_prefix(b"PG_") || !disk.wal(b"").is_empty();
         let is_base_missing = archive.has_sibling("base") == Some(false) && !directories.are_known();
         if is_part_of_backup && is_base_missing {
-            let message = "base.tar is missing beside this archive, which has only a part of the backup".to_owned();
+            let message = "this archive is only one part of the backup, and there is no base.tar next to it".to_owned();
             faults.add(&code::CHECKSUM_MISSING, None, message);
         }
 
@@ -107,7 +108,7 @@ impl ChecksumComparison {
                 };
                 let lookups = comparison.lookups();
                 if lookups > lookups_left {
-                    let message = "checksums not compared: too many lists for the same files".to_owned();
+                    let message = "checksums not compared because too many lists cover the same files".to_owned();
                     faults.add_for(source, &code::LIMIT_REACHED, message);
                     return faults.kept;
                 }
@@ -230,23 +231,26 @@ impl<'a> ListComparison<'a, '_> {
     /// Adds one fault for each reason why listed files were not compared.
     fn report_not_compared(&mut self, counts: &Counts) {
         let reason = match self.skipped {
-            0 => "the list comes after them, and has digests that are not computed by default; pack the list first",
-            _ => "they came before the archive was recognised; name the rule set with --rules",
+            0 => {
+                "the list is stored after them and uses an algorithm that is not computed by default; put the list \
+                 first in the archive"
+            }
+            _ => "they were read before the archive was recognised; select the rule set with --rules",
         };
         self.add_not_compared(counts.not_computed, reason, Severity::Error);
 
         if self.list.digests == DigestNeed::Required {
-            let reason = "the list has no checksums of them; write it again with checksums";
+            let reason = "the list has no checksums for them; write it again with checksums";
             self.add_not_compared(counts.without_checksum, reason, Severity::Error);
         } else {
-            let reason = "the manifest has no checksums; run pg_basebackup without --manifest-checksums=NONE";
+            let reason = "the manifest has no checksums; run `pg_basebackup` without --manifest-checksums=NONE";
             self.add_not_compared(counts.without_checksum, reason, Severity::Warning);
         }
 
         // The remaining reasons are errors only if the list verified nothing at all.
         let severity = if counts.compared == 0 { Severity::Error } else { Severity::Warning };
         self.add_not_compared(self.list.unsupported, "unknown algorithm", severity);
-        self.add_not_compared(counts.outside, "their names lead out of the archive", severity);
+        self.add_not_compared(counts.outside, "their paths point outside the archive", severity);
     }
 
     fn add_not_compared(&mut self, count: u64, reason: &str, severity: Severity) {
@@ -338,7 +342,7 @@ impl<'a> ListComparison<'a, '_> {
         let mut problem = None;
         if *normalized(&self.source.path) != *self.source.path {
             let path = escaped_short(&self.source.path);
-            problem = Some(format!("its table of contents has the name {path}"));
+            problem = Some(format!("its table of contents is stored under the name {path}"));
         }
 
         let mut previous_offset = self.source.offset;
@@ -347,12 +351,12 @@ impl<'a> ListComparison<'a, '_> {
             let Some(found) = self.disk.file(listed.path) else { continue };
             if found.file.offset < previous_offset {
                 let name = escaped_short(listed.path);
-                problem.get_or_insert_with(|| format!("{name} comes earlier than its table of contents says"));
+                problem.get_or_insert_with(|| format!("{name} is stored earlier than the table of contents requires"));
             }
             previous_offset = found.file.offset;
         }
         if let Some(problem) = problem {
-            let message = format!("dump was packed again, and pg_restore cannot read it: {problem}");
+            let message = format!("the dump was repacked, and pg_restore cannot read it: {problem}");
             self.add_to_list(&code::POSTGRES_ORDER, message);
         }
     }

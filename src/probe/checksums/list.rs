@@ -20,17 +20,19 @@ use crate::settings::has_word;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "checksums",
-    about: "a list of the checksums of other members, which a [[checksums]] rule compares: by `sha256sum`, `md5sum` and their \
-            relatives, `shasum --tag`, PowerShell's `Get-FileHash`, dpkg (`md5sums`), mtree, BagIt (`manifest-*.txt`) or PostgreSQL \
+    about: "reads a list of the checksums of other members, which a `[[checksums]]` rule then compares with those \
+            members. It supports the formats of `sha256sum`, `md5sum` and similar tools, `shasum --tag`, \
+            PowerShell's `Get-FileHash`, dpkg (`md5sums`), mtree, BagIt (`manifest-*.txt`) and PostgreSQL \
             (`backup_manifest`)",
     settings: &[(
         "complete",
-        "`yes`: the list must name every file in its folder; always so for mtree, BagIt and PostgreSQL",
+        "`yes` means that the list must include every file in its directory; this is always required for mtree, \
+         BagIt and PostgreSQL",
     )],
     facts: &[
         ("format", "`checksums`, `mtree` or `backup-manifest`"),
         ("files", "number of files in the list"),
-        ("algorithm", "each algorithm of the list, such as `SHA-256`"),
+        ("algorithm", "each algorithm that the list uses, such as `SHA-256`"),
     ],
     check_settings: |settings| has_word(settings, "complete", "yes").map(drop),
     ..ProbeKind::new(|input| Box::new(ListProbe::new(input)))
@@ -365,7 +367,7 @@ impl Probe for ListProbe {
 
         let mut result = ProbeResult::default();
         if self.is_over_limit {
-            let message = "checksums not compared: the list is too long (--limit checksum-bytes=N)";
+            let message = "checksums not compared because the list is too long; raise --limit checksum-bytes=N";
             result.add_fault(&code::LIMIT_REACHED, None, message);
             return result;
         }

@@ -15,8 +15,8 @@ use crate::runner::ProbeSpec;
 /// member.
 static KIND: ProbeKind = ProbeKind {
     name: "member-checksums",
-    about: "the digests of a member, to compare them with a list",
-    settings: &[("algorithms", "digests to compute besides SHA-256")],
+    about: "computes the digests of a member, so that they can be compared with a list of checksums",
+    settings: &[("algorithms", "digests to compute in addition to SHA-256")],
     digest: Some(DigestScope::WholeContent),
     check_settings: |settings| algorithms(settings).map(drop),
     ..ProbeKind::new(|input| {

@@ -28,9 +28,13 @@ use name::{BackupTime, FileRole, SetFile};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "duplicity",
-    about: "a manifest, volume or signature file of duplicity. A `[[reference]]` from these members to themselves checks that \
-            each chain is complete, and that each volume has the SHA-1 that its manifest states",
-    settings: &[("check", "`files`: the references check instead that the newest chain has a volume with files")],
+    about: "checks a manifest, volume or signature file of duplicity. A `[[reference]]` from these members to \
+            themselves checks that each backup chain is complete, and that each volume has the SHA-1 that its \
+            manifest states",
+    settings: &[(
+        "check",
+        "`files` makes the references check instead that the newest chain has a volume that contains files",
+    )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))
 };
@@ -179,7 +183,8 @@ impl DuplicityProbe {
             Ok(list) => {
                 result.evidence.extend(Self::volume_evidence(file, &list));
                 if !list.has_end {
-                    let message = "volumes may be missing: the manifest is truncated, or duplicity was older than 0.7";
+                    let message = "volumes may be missing, because the manifest is truncated or was written by \
+                        duplicity older than 0.7";
                     result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
                 }
             }
@@ -285,7 +290,8 @@ impl Probe for DuplicityProbe {
                 }
             }
             None => {
-                let message = "the file was not checked, because duplicity does not give its files such names";
+                let message =
+                    "the file was not checked, because its name does not follow the naming scheme of duplicity";
                 result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
             }
         }

@@ -44,11 +44,12 @@ pub(super) fn check(database: &Database<'_, Revisions>, result: &mut ProbeResult
     let alarms = database.bucket(ALARM).map(|bucket| bucket.summary.alarms()).unwrap_or_default();
     if alarms.is_corrupt {
         let message =
-            "etcd alarm CORRUPT is active: the members had different data, and a restored etcd refuses writes";
+            "etcd alarm CORRUPT is active: the cluster members had different data, and a restored etcd refuses writes";
         result.add_fault(&code::ETCD_ALARM, None, message);
     }
     if alarms.is_full {
-        let message = "etcd alarm NOSPACE is active: a restored etcd refuses writes until `etcdctl alarm disarm`";
+        let message = "etcd alarm NOSPACE is active, so a restored etcd refuses writes; run `etcdctl alarm disarm` \
+            after the restore";
         result.push_fault(ContentFault {
             code: &code::ETCD_ALARM,
             severity: Some(Severity::Warning),

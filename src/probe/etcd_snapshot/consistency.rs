@@ -29,7 +29,7 @@ pub(super) fn check(database: &Database<'_, Revisions>, is_snapshot: bool, resul
     }
 
     if key_bucket.summary.has_other_keys() {
-        result.add_fault(&code::ETCD_INCONSISTENT, None, "bucket `key` has a key that is no revision");
+        result.add_fault(&code::ETCD_INCONSISTENT, None, "bucket `key` has a key that is not a revision");
     }
     if let Some(revision) = key_bucket.summary.damaged() {
         let message = format!("the record of revision {revision} is damaged");

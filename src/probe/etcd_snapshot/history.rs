@@ -88,13 +88,14 @@ pub(super) fn check_versions(database: &Database<'_, Revisions>, compacted: u64,
     let Some(history) = History::read(database, compacted) else { return };
     if let Some(revision) = history.without_previous {
         let message = format!(
-            "changes are missing: revision {} changes or deletes a key whose previous version is not there",
+            "changes are missing: revision {} changes or deletes a key whose previous version is not in the snapshot",
             revision.main
         );
         return result.add_fault(&code::ETCD_REVISIONS, None, message);
     }
     if let Some(name) = history.namespaces.missing() {
-        let message = format!("changes are missing: there is no Kubernetes namespace {name}, but it has objects");
+        let message =
+            format!("changes are missing: the Kubernetes namespace {name} has objects, but does not exist itself");
         result.add_fault(&code::ETCD_REVISIONS, None, message);
     }
 }

@@ -13,9 +13,10 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-increment",
-    about: "a snapshot by etcd-backup-restore, named `Full-…` or `Incr-…`. It must match the SHA-256 at its end, which other probes \
-            check for full snapshots without compression and for gzip. A `[[reference]]` from these members to themselves checks \
-            that none is missing after the latest full one",
+    about: "checks a snapshot written by etcd-backup-restore, named `Full-…` or `Incr-…`. The content must match the \
+            SHA-256 at its end. For uncompressed full snapshots and for gzip, other probes check that SHA-256. A \
+            `[[reference]]` from these members to themselves checks that no snapshot is missing after the latest \
+            full snapshot",
     settings: &[],
     facts: &[],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
@@ -110,8 +111,8 @@ impl Probe for IncrementProbe {
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = self.decoder.map(Probe::finish).unwrap_or_default();
         let Some(name) = self.name.filter(|name| name.compression != Compression::Unknown) else {
-            let message =
-                "the snapshot was not checked, because etcd-backup-restore does not give its files such names";
+            let message = "the snapshot was not checked, because its name does not follow the naming scheme of \
+                etcd-backup-restore";
             result.add_fault(&code::CHECKSUM_NOT_COMPARED, None, message);
             return result;
         };
@@ -122,7 +123,7 @@ impl Probe for IncrementProbe {
             if self.end.bytes > DIGEST_BYTES {
                 result.expected_digest = Some(self.end.expected_digest());
             } else {
-                result.add_fault(&code::ETCD_DIGEST, None, "no SHA-256 at the end: the snapshot is truncated");
+                result.add_fault(&code::ETCD_DIGEST, None, "the snapshot is truncated: there is no SHA-256 at its end");
             }
         }
         result

@@ -78,13 +78,13 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     about: "checks an etcd snapshot: the bbolt database, and the SHA-256 at its end",
     settings: &[
         ("digest", "`none` for the database of a data directory, `member/snap/db`, which has no SHA-256 at its end"),
-        ("min-keys", "minimum number of keys; deleted ones do not count"),
+        ("min-keys", "minimum number of keys, not counting deleted keys"),
     ],
     facts: &[
-        ("writer", "`other` for an intact bbolt database that has none of the buckets of etcd, otherwise `etcd`"),
+        ("writer", "`other` for an intact bbolt database that has none of etcd's buckets, otherwise `etcd`"),
         ("revision", "latest revision, as in `etcdctl snapshot status`"),
-        ("keys", "total number of keys, etcd's own included, as in `etcdctl snapshot status`"),
-        ("live-keys", "number of keys that are not deleted; only with `min-keys`"),
+        ("keys", "total number of keys, including etcd's own, as in `etcdctl snapshot status`"),
+        ("live-keys", "number of keys that are not deleted; only reported if `min-keys` is set"),
         ("size", "size of the database in bytes, as in `etcdctl snapshot status`"),
         ("txid", "ID of the last transaction"),
         ("members", "number of cluster members; etcd before 3.5 also lists those from before a restore"),
@@ -188,8 +188,8 @@ impl EtcdSnapshotProbe {
         match size % SECTOR_BYTES {
             DIGEST_BYTES => result.expected_digest = Some(self.end.expected_digest()),
             0 if is_database => {
-                let message =
-                    "no SHA-256 at the end: `etcdctl snapshot restore` refuses it without `--skip-hash-check`";
+                let message = "the snapshot has no SHA-256 at its end, so `etcdctl snapshot restore` refuses it \
+                    without `--skip-hash-check`";
                 result.add_fault(&code::ETCD_NO_DIGEST, size, message);
             }
             extra if is_database => {

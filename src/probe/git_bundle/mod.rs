@@ -29,13 +29,18 @@ use pack::PackReader;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "git-bundle",
-    about: "a Git bundle: its header, the checksum of its pack, and whether git can clone from it. A `[[reference]]` from these members to \
-            themselves checks that incremental bundles, which Gitaly names REPOSITORY/BACKUP/002.bundle and so on, have the one before them",
+    about: "checks a Git bundle: its header, the checksum of its pack, and whether git can clone from it. Gitaly \
+            names incremental bundles `REPOSITORY/BACKUP/002.bundle` and so on. A `[[reference]]` from these \
+            members to themselves checks that the previous bundle exists for each of them",
     facts: &[
         ("version", "`2` or `3`"),
         ("object-format", "`sha1` or `sha256`"),
         ("references", "number of branches, tags and other references"),
-        ("prerequisites", "number of commits that an earlier bundle must have restored; `0` if the bundle is complete"),
+        (
+            "prerequisites",
+            "number of commits that must already have been restored from an earlier bundle; `0` if the bundle is \
+             complete",
+        ),
         ("objects", "number of objects in the pack"),
     ],
     ..ProbeKind::new(|input| {
@@ -99,7 +104,7 @@ impl Probe for GitBundle {
             match self.numbered.and_then(|numbered| numbered.reference_to_previous()) {
                 Some(reference) => result.evidence.push(reference),
                 None => {
-                    let message = "Git bundle is incremental: without the one before it, git cannot clone from it";
+                    let message = "Git bundle is incremental, so git cannot clone from it without the previous bundle";
                     result.add_fault(&code::GIT_INCREMENTAL, None, message);
                 }
             }
@@ -126,18 +131,20 @@ fn missing_objects_fault(header: &BundleHeader, outcome: SearchOutcome) -> Optio
         ContentFault { code: &code::GIT_OBJECT, severity: None, message, offset: None }
     };
     if let Some(filter) = &header.filter {
-        return Some(fault(&format!("objects: it was written with --filter={filter}")));
+        return Some(fault(&format!("objects, because it was written with --filter={filter}")));
     }
 
     match outcome {
         SearchOutcome::Complete => None,
-        SearchOutcome::MissingParents => Some(fault("parents of its commits: it was written from a shallow clone")),
+        SearchOutcome::MissingParents => {
+            Some(fault("the parents of some commits, because it was written from a shallow clone"))
+        }
         SearchOutcome::Missing { count, name, offset, is_certain } => {
             // Programs other than Git may leave objects out of an incremental bundle if the previous bundle has them.
             let is_incremental = header.prerequisites > 0;
             let severity = if is_certain && !is_incremental { None } else { Some(Severity::Warning) };
             let more = if count > 1 { format!(", and {} more", count.saturating_sub(1)) } else { String::new() };
-            let missing = format!("the object {} that a reference names{more}", hex(&name));
+            let missing = format!("the object {} that a reference points to{more}", hex(&name));
             Some(ContentFault { severity, offset: Some(offset), ..fault(&missing) })
         }
     }

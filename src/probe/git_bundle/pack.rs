@@ -89,14 +89,14 @@ impl PackReader {
             return Err(damaged(self.offset.saturating_add(self.bytes), "it is truncated before its first object"));
         }
         let Some(object_count) = self.object_count() else {
-            return Err(damaged(self.offset, "invalid header of its pack"));
+            return Err(damaged(self.offset, "its pack has an invalid header"));
         };
         if self.hasher.finish_one() != self.tail {
             let problem = format!("the {} of its pack does not match", self.format.as_str());
             return Err(damaged(self.offset, &problem));
         }
         let searched =
-            self.search.finish(self.offset).map_err(|offset| damaged(offset, "invalid object in its pack"))?;
+            self.search.finish(self.offset).map_err(|offset| damaged(offset, "its pack contains an invalid object"))?;
         Ok((object_count, searched))
     }
 }

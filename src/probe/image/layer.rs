@@ -32,8 +32,8 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image-layer",
-    about: "the layer of an image, compressed or not: it must be a tar that engines can unpack, with the content that the configuration of the \
-            image names",
+    about: "checks an image layer, which may be compressed. It must be a tar archive that container engines can \
+            unpack, and its content must match the image configuration",
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
         Box::new(LayerProbe { path, reader: LayerReader::new(input) })
@@ -307,9 +307,9 @@ fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerConte
     let (common_refusal, containerd_refusal) = match formats.as_slice() {
         [] | [Format::Gzip | Format::Zstd] => (None, None),
         [Format::Xz | Format::Bzip2] => {
-            (None, Some(format!("containerd does not decode {compression}, only Docker does")))
+            (None, Some(format!("only Docker can decode {compression}, containerd cannot")))
         }
-        _ => (Some(format!("engines do not decode {compression}")), None),
+        _ => (Some(format!("container engines cannot decode {compression}")), None),
     };
 
     let damage = common_refusal.or(members.damage.take());
@@ -345,7 +345,7 @@ fn read(
     let is_empty = source.peek(TAR_BLOCK_BYTES)?.iter().take(TAR_BLOCK_BYTES).all(|byte| *byte == 0);
     if !is_empty {
         if let Some((_, message)) = detect_non_tar(&mut source)? {
-            members.damage = Some(format!("it is no tar; {message}"));
+            members.damage = Some(format!("it is not a tar archive; {message}"));
         } else {
             walk_tar(&mut source, WalkOptions { limits, depth: Depth::default(), salvage: false }, members)?;
         }

@@ -120,17 +120,19 @@ impl Sink for LayerMembers {
             self.docker_refusal.get_or_insert_with(|| format!("it lists {} twice", shown()));
         }
         if path.is_empty() && entry.kind != EntryKind::Directory {
-            self.docker_refusal.get_or_insert_with(|| "it replaces the root folder".to_owned());
+            self.docker_refusal.get_or_insert_with(|| "it replaces the root directory".to_owned());
         }
 
         if REFUSED_TYPES.contains(&self.tar_type) {
             let tar_type = char::from(self.tar_type);
-            self.damage.get_or_insert_with(|| format!("{}: engines refuse members of type {tar_type}", shown()));
+            self.damage
+                .get_or_insert_with(|| format!("{}: container engines refuse members of type {tar_type}", shown()));
         }
         // A whiteout is a marker that deletes a path of the lower layers. It is never created as a file.
         let is_whiteout = base_name(&path).starts_with(b".wh.");
         if !is_whiteout && let Some(file) = self.file_above(is_absolute, &path) {
-            self.damage.get_or_insert_with(|| format!("{} is below the file {}", shown(), escaped_short(file)));
+            self.damage
+                .get_or_insert_with(|| format!("{} is stored below {}, which is a file", shown(), escaped_short(file)));
         }
 
         let is_unresolved_link =

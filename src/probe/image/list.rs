@@ -15,8 +15,9 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image",
-    about: "`manifest.json`, the list of images for `docker load`, or the manifest or configuration of an image: its layers must be those that \
-            the configuration names, and its name one that engines accept",
+    about: "checks `manifest.json` (the list of images for `docker load`), or the manifest or configuration of an \
+            image. The image layers must match the configuration, and the image name must be one that container \
+            engines accept",
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
         check_whole(input, move |content, result| check(content, &path, result))
@@ -59,11 +60,12 @@ fn image_evidence(namespace: &str, path: &str, kind: ImagePartKind) -> Evidence 
 fn check_list(content: &[u8], path: &str, result: &mut ProbeResult) {
     let images = listed_images(content);
     for name in images.iter().flat_map(|image| &image.names).filter(|name| has_capitals(name)) {
-        let message = format!("image name with capitals: {}", escaped_short(name.as_bytes()));
+        let message = format!("image name contains upper-case letters: {}", escaped_short(name.as_bytes()));
         result.add_fault(&code::IMAGE_NAME, None, message);
     }
     if images.iter().flat_map(|image| &image.layers).any(String::is_empty) {
-        let message = "a layer has an empty path, so the image only loads on an engine that has that layer already";
+        let message = "an image layer has an empty path, so only a container engine that already has that layer can \
+            load the image";
         result.add_fault(&code::IMAGE_LAYERS, None, message);
     }
 

@@ -32,34 +32,36 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "json",
-    about: "a JSON or YAML document: it must be well-formed, contain the required values, and refer only to members that exist",
+    about: "checks a JSON or YAML document. It must be well-formed, contain the required values, and refer only to \
+            members that exist",
     settings: &[
-        ("syntax", "`json` (the default) or `yaml`, of which the first document counts"),
+        ("syntax", "`json` (the default) or `yaml`; only the first document of a YAML file is checked"),
         ("required", "pointers (RFC 6901) to values that must exist and not be null"),
         ("not-empty", "pointers to values that must exist and be neither null, false nor empty"),
-        ("object", "`required`: the document must be an object with at least one member"),
+        ("object", "`required` means that the document must be an object with at least one key"),
         ("facts", "`NAME=POINTER` reports the value as fact NAME"),
-        ("schemes", "the same for the scheme of a URL, which may contain a password"),
+        ("schemes", "like `facts`, but reports only the scheme of a URL, because the rest may contain a password"),
         ("defines", "pointers to the names by which other members refer to this one; `{/a}:{/b}` joins two values"),
         (
             "unique",
             "pointers to a value that must be unique in the directory; the first value that exists is used, and an empty \
              pointer selects the whole document",
         ),
-        ("size", "pointer to the size in bytes of what `defines` names"),
+        ("size", "pointer to the size in bytes of the object that `defines` gives a name to"),
         (
             "refers",
-            "`ROLE=POINTER` or `POINTER` to the names of members that must exist; a step `*` matches every element of \
-             an array or member of an object",
+            "pointers to the names of members that must exist, as `ROLE=POINTER` or `POINTER`; `*` in a pointer \
+             matches every element of an array or every key of an object",
         ),
         (
             "refers-size",
-            "pointer to the size of the referenced member, relative to the last `*` in `refers`; without a `*`, to the \
-             document",
+            "pointer to the size of the referenced member; it is relative to the last `*` in `refers`, or to the \
+             document if there is no `*`",
         ),
         (
             "unless",
-            "pointers, relative like `refers-size`; if one matches a value that is neither empty nor false, the reference is optional",
+            "pointers that are relative in the same way as `refers-size`; the reference is optional if one of them \
+             matches a value that is neither empty nor false",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),
@@ -152,7 +154,8 @@ impl Query {
 
         for setting in ["facts", "schemes"] {
             for text in values(setting) {
-                let (name, pointer) = split_name(text).ok_or_else(|| format!("{text:?} is not NAME=POINTER"))?;
+                let (name, pointer) =
+                    split_name(text).ok_or_else(|| format!("{text:?} does not have the form NAME=POINTER"))?;
                 let name = name.to_owned();
                 let purpose = if setting == "facts" { Purpose::Fact(name) } else { Purpose::Scheme(name) };
                 query.add(JsonPointer::parse(pointer)?, purpose);
@@ -506,10 +509,8 @@ fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
         }
     }
     if found.has_more_references {
-        let message = format!(
-            "more than {} references; the rest is not checked; raise --limit references=N",
-            found.max_references
-        );
+        let message =
+            format!("only the first {} references were checked; raise --limit references=N", found.max_references);
         result.add_fault(&code::LIMIT_REACHED, None, message);
     }
 }

@@ -23,14 +23,15 @@ use crate::settings::{has_word, parse_setting};
 /// The catalog entry of the probe `certificate`.
 pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     name: "certificate",
-    about: "a file with X.509 certificates in PEM or DER: each must parse, be valid on the restore date, and have a \
-            valid signature if its issuer is in the same file",
+    about: "checks a file with X.509 certificates in PEM or DER format. Each certificate must be well-formed and \
+            valid on the restore date. If its issuer is in the same file, its signature must also be valid",
     settings: &[
-        ("authority", "`required`: a certificate in the file must be that of a CA"),
+        ("authority", "`required` means that the file must contain a CA certificate"),
         ("empty", "`allowed` accepts an empty file"),
         (
             "expired",
-            "severity of each expired certificate: `info` where a restore renews it, `error` where it refuses any",
+            "severity of the finding for an expired certificate; use `info` if a restore renews the certificate, and \
+             `error` if a restore refuses expired certificates",
         ),
         ("min-days", "warn if a certificate expires within this many days after the restore date"),
     ],
@@ -38,15 +39,15 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("encoding", "`PEM` or `DER`"),
         ("certificates", "number of certificates"),
         ("subject", "subject of each of the first 16 certificates, in order"),
-        ("common-name", "common name (CN) of the subject of the first, which is the one in use"),
-        ("organization", "organization (O) of the same subject"),
-        ("organizational-unit", "organizational unit (OU) of the same subject"),
-        ("issuer", "issuer of each"),
-        ("serial", "serial number of each, in hexadecimal"),
-        ("name", "each subject alternative name of each, such as `DNS:example.org`"),
-        ("not-before", "start of the validity period of each"),
-        ("not-after", "end of the validity period of each"),
-        ("authority", "`yes` for a CA, else `no`"),
+        ("common-name", "common name (CN) in the subject of the first certificate, which is the one that programs use"),
+        ("organization", "organization (O) in the subject of the first certificate"),
+        ("organizational-unit", "organizational unit (OU) in the subject of the first certificate"),
+        ("issuer", "issuer of each certificate"),
+        ("serial", "serial number of each certificate, in hexadecimal"),
+        ("name", "subject alternative names of each certificate, such as `DNS:example.org`"),
+        ("not-before", "start of the validity period of each certificate"),
+        ("not-after", "end of the validity period of each certificate"),
+        ("authority", "`yes` for a CA certificate, otherwise `no`"),
         ("key-algorithm", "algorithm of each public key, such as `RSA` or `P-256`"),
         ("key-bits", "size of each public key, if known"),
         ("signature-algorithm", "algorithm of each signature, such as `ECDSA with SHA-256`"),
@@ -197,7 +198,7 @@ impl CertificateChecker {
 
     fn read_certificate_block(&mut self, block: &PemBlock<'_>) {
         if block.label != "CERTIFICATE" {
-            let message = format!("label \"{}\" is read by OpenSSL alone; other programs skip the block", block.label);
+            let message = format!("only OpenSSL accepts the label \"{}\"; other programs skip the block", block.label);
             self.add_fault(&code::CERTIFICATE_IRREGULAR, block.offset, message);
         }
         match ContentType::detect(&block.der) {
@@ -367,7 +368,7 @@ impl CertificateChecker {
         if let Some(reason) = unsupported {
             report(&code::CERTIFICATE_UNKNOWN_ALGORITHM, None, reason);
         } else if has_mismatch && self.is_cross_signed(index, certificate) {
-            let message = "signed by another key of this CA, which is not in this file";
+            let message = "signed by another key of the same CA, and that key is not in this file";
             report(&code::CERTIFICATE_SIGNATURE, Some(Severity::Info), message.to_owned());
         } else if has_mismatch {
             let severity = if is_certainly_damaged { None } else { Some(Severity::Warning) };

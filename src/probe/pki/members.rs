@@ -32,7 +32,8 @@ impl ComparisonBudget {
     /// Takes `comparisons` from the budget. If too few are left, adds a fault and returns false.
     fn spend(&mut self, comparisons: usize, faults: &mut Vec<ComparedFault>) -> bool {
         let Some(remaining) = self.0.checked_sub(to_u64(comparisons)) else {
-            let message = "not all keys and certificates compared: too many (--limit evidence=N)";
+            let message =
+                "some keys and certificates were not compared because there are too many; raise --limit evidence=N";
             faults.push(ComparedFault::limit_reached(message));
             return false;
         };
@@ -77,11 +78,11 @@ pub fn check_directories(
         // Report a directory that has certificates but no keys, or keys but no certificates.
         match (certificates.first(), keys.first()) {
             (Some(certificate), None) if expects_keys => {
-                let message = "the folder has no private key for this certificate";
+                let message = "the directory has no private key for this certificate";
                 faults.push(certificate.fault(&code::CERTIFICATE_UNPAIRED, message.to_owned()));
             }
             (None, Some(key)) => {
-                let message = "the folder has no certificate for this private key";
+                let message = "the directory has no certificate for this private key";
                 faults.push(key.fault(&code::CERTIFICATE_UNPAIRED, message.to_owned()));
             }
             _ => {}
@@ -175,7 +176,8 @@ fn missing_issuer(certificate: &MemberEvidence, chain: &[Certificate]) -> Option
         return None;
     }
 
-    let message = format!("signature not checked: the folder has no issuer for {}", first.subject());
+    let message =
+        format!("signature not checked because the directory has no issuer certificate for {}", first.subject());
     let mut fault = certificate.fault(&code::CERTIFICATE_NOT_COMPARED, message);
     // The certificate of a CA may be such a damaged root, so it gets a warning.
     fault.fault.severity = first.is_ca().then_some(Severity::Warning);

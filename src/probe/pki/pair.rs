@@ -38,7 +38,9 @@ pub fn check_key(key: &PublicHalf, certificates: &[Certificate]) -> PairCheck {
         return if is_derived {
             PairCheck::Match
         } else {
-            PairCheck::Undetermined(format!("{algorithm} keys are not supported: only the public halves are equal"))
+            PairCheck::Undetermined(format!(
+                "{algorithm} keys are not supported, so only the public parts were compared, and they match"
+            ))
         };
     }
     let are_both_unsupported =
@@ -51,7 +53,7 @@ pub fn check_key(key: &PublicHalf, certificates: &[Certificate]) -> PairCheck {
     let mut numbered = certificates.iter().zip(1_u64..);
     match numbered.find(|(certificate, _)| certificate.public_key() == public_key) {
         Some((_, number)) => PairCheck::Mismatch(format!(
-            "private key belongs to certificate {number} of the file; programs use the first ({})",
+            "private key belongs to certificate {number} in the file, but programs use the first certificate ({})",
             first.subject()
         )),
         None => PairCheck::Mismatch(format!(
@@ -88,7 +90,7 @@ pub fn check_issuer(certificates: &[Certificate], issuers: &[Certificate]) -> Pa
     }
     let reason = match search.mismatches.into_iter().next() {
         Some(reason) => reason,
-        None => format!("no certificate is named like the issuer of {}: {}", first.subject(), first.issuer()),
+        None => format!("the issuer of {} is {}, but no certificate has that subject", first.subject(), first.issuer()),
     };
     PairCheck::Mismatch(reason)
 }
@@ -162,7 +164,8 @@ impl<'a> ChainSearch<'a> {
                 if let Some(cas_below) = cas_below
                     && let Err(reason) = issuer.check_may_issue(cas_below)
                 {
-                    self.mismatches.insert(0, format!("{} must not issue certificates: {reason}", issuer.subject()));
+                    self.mismatches
+                        .insert(0, format!("{} is not allowed to issue certificates: {reason}", issuer.subject()));
                     return false;
                 }
                 true
@@ -170,8 +173,8 @@ impl<'a> ChainSearch<'a> {
             SignatureCheck::Invalid => {
                 let (subject, issuer) = (certificate.subject(), issuer.subject());
                 self.mismatches.push(format!(
-                    "signature on the certificate for {subject} does not match the key of {issuer}: one is damaged, or \
-                     another CA has the same name"
+                    "signature on the certificate for {subject} does not match the key of {issuer}; either one of \
+                     the certificates is damaged, or another CA has the same name"
                 ));
                 false
             }

@@ -178,8 +178,8 @@ impl<'a> Iterator for PemReader<'a> {
             if let Some(position) = memchr::memmem::find(line, BEGIN) {
                 self.skip_block();
                 let message = match line.get(..position) {
-                    Some(b"\xEF\xBB\xBF") => "byte order mark before BEGIN: programs do not find the block",
-                    _ => "BEGIN is not at the start of its line: programs do not find the block",
+                    Some(b"\xEF\xBB\xBF") => "a byte order mark precedes BEGIN, so programs do not find the block",
+                    _ => "BEGIN is not at the start of its line, so programs do not find the block",
                 };
                 return Some(PemItem::Damaged(offset, message.into()));
             }
@@ -206,7 +206,7 @@ fn check_end_line(rest: &[u8], label: &str) -> Result<(), String> {
     match after.map(<[u8]>::trim_ascii_end) {
         Some([]) => Ok(()),
         Some(after) if after.starts_with(BEGIN) => {
-            Err("END and the next BEGIN are on one line: a line feed is missing between two joined files".into())
+            Err("END and the next BEGIN are on the same line, because two files were joined without a line feed".into())
         }
         Some(_) => Err(format!("END line of {} has trailing data", quoted(label))),
         None => Err(format!("END line does not match the BEGIN line of {}", quoted(label))),

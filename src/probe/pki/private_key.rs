@@ -269,7 +269,7 @@ fn parse_sec1(
     if let (Some(outer), Some(inner)) = (outer_curve, inner_curve)
         && outer.encoded != inner.encoded
     {
-        inconsistencies.push(DerError::new(inner.offset, "EC key names another curve than its PKCS#8 header"));
+        inconsistencies.push(DerError::new(inner.offset, "EC key and its PKCS#8 header specify different curves"));
     }
     let Some(parameters) = outer_curve.or(inner_curve) else {
         return Err(DerError::new(key.offset, "EC key without a curve"));

@@ -18,8 +18,8 @@ use crate::result::{ContentFault, ProbeResult};
 /// The catalog entry of the probe `private-key`.
 pub(crate) static PRIVATE_KEY: ProbeKind = ProbeKind {
     name: "private-key",
-    about: "a file with a private key in DER or PEM (PKCS#8, PKCS#1 or SEC 1, encrypted or not, with header fields): \
-            it must parse, be strong enough, and be consistent",
+    about: "checks a file with a private key in DER or PEM format (PKCS#8, PKCS#1 or SEC 1). The key may be \
+            encrypted and may have header fields. It must be well-formed, strong enough and internally consistent",
     facts: &[
         ("encoding", "`PEM` or `DER`"),
         ("format", "`PKCS#8`, `PKCS#1`, `SEC 1`, `DSA` or `OpenSSH`"),
@@ -77,7 +77,10 @@ impl KeyChecker {
             self.report_no_key(content_type::describe_other(content));
         }
         if self.key_count > 1 {
-            let message = format!("{} private keys in one file: programs use the first or the last", self.key_count);
+            let message = format!(
+                "the file contains {} private keys, and programs use either the first or the last",
+                self.key_count
+            );
             self.result.add_fault(&code::KEY_SEVERAL, None, message);
             self.result.add_fact("keys", self.key_count.to_string());
         }
@@ -90,7 +93,8 @@ impl KeyChecker {
             match item {
                 PemItem::Block(block) if content_type::is_private_key_label(block.label) => {
                     if self.key_count >= MAX_KEYS {
-                        let message = format!("more than {MAX_KEYS} private keys in one file; the rest is not checked");
+                        let message =
+                            format!("the file contains more than {MAX_KEYS} private keys; the rest were not checked");
                         return self.add_fault(&code::LIMIT_REACHED, block.offset, message);
                     }
                     let key = parse_block(&block);
@@ -224,7 +228,7 @@ fn parse_block(block: &PemBlock<'_>) -> Result<ParsedKey, DerError> {
     match ContentType::detect(&block.der) {
         actual if actual == expected => PrivateKey::parse(expected, &block.der).map(ParsedKey::from),
         actual if actual.is_private_key() => {
-            let problem = "label does not match the key's format: OpenSSL does not read the key";
+            let problem = "label does not match the key's format, so OpenSSL cannot read the key";
             PrivateKey::parse(actual, &block.der).map(|key| ParsedKey { key, label_problem: Some(problem) })
         }
         ContentType::Unknown => PrivateKey::parse(expected, &block.der).map(ParsedKey::from),

@@ -251,7 +251,7 @@ fn unsupported_curve(algorithm: &[u8], parameters: &[u8]) -> Option<(String, Opt
             let (name, bits) = oid::curve(value.content);
             (format!("EC {name}"), bits)
         }
-        None => ("EC with a curve of its own".into(), None),
+        None => ("EC with a custom curve".into(), None),
     })
 }
 

@@ -16,7 +16,7 @@ pub(super) fn check(numbers: &[&[u8]; 8]) -> Result<(), &'static str> {
     let [n, e, d, p, q, dp, dq, qi] = numbers.map(|bytes| Zeroizing::new(BigUint::from_bytes_be(bytes)));
     let one = BigUint::from(1_u8);
     if *p <= one || *q <= one {
-        return Err("a prime of the RSA key is not a prime");
+        return Err("a factor of the RSA key is not a prime number");
     }
     if &*p * &*q != *n {
         return Err("modulus of the RSA key is not the product of its primes");

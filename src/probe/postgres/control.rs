@@ -18,8 +18,8 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-control",
-    about: "the control file of PostgreSQL: its checksum must match. If the server was stopped, [[checksums]] requires the WAL that it \
-            starts from",
+    about: "checks the checksum of PostgreSQL's control file. If the server was stopped, a `[[checksums]]` rule also \
+            requires the WAL that the server needs to start",
     facts: &[
         ("state", "`shut-down` if the server was stopped when the file was copied, otherwise `running`"),
         ("page-checksums", "`on` if tables and indexes have checksums, otherwise `off`; missing before PostgreSQL 11"),

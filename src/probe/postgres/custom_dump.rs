@@ -28,14 +28,14 @@ use crate::sql_dump::Utf8Check;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-custom-dump",
-    about: "a dump by `pg_dump --format custom`: its table of contents, and that the rows of each table are there, complete, and \
-            decompress to as many columns in each row",
+    about: "checks a dump written by `pg_dump --format custom`. The table of contents must be intact. The rows of \
+            each table must be present and complete, must decompress, and must all have the same number of columns",
     facts: &[
         ("database", "name of the database"),
         ("server-version", "version of the server"),
         ("dump-version", "version of `pg_dump`"),
-        ("entries", "number of entries, such as tables, indexes and functions"),
-        ("data-blocks", "number of tables with rows, and of lists of large objects"),
+        ("entries", "number of entries in the table of contents, such as tables, indexes and functions"),
+        ("data-blocks", "number of tables with rows, plus the number of lists of large objects"),
     ],
     ..ProbeKind::new(|input| Box::new(CustomDumpProbe::new(input)))
 };
@@ -167,7 +167,7 @@ impl CustomDumpProbe {
         if let Some(data) = self.missing_blocks.values().next() {
             let message = match self.missing_blocks.len() {
                 1 => format!("{} is missing", data.name),
-                count => format!("data of {count} entries is missing: the first is {}", data.name),
+                count => format!("the data of {count} entries is missing; the first is {}", data.name),
             };
             self.result.add_fault(&code::POSTGRES_BLOCK, end, message);
         }
@@ -264,7 +264,7 @@ impl CustomDumpProbe {
         if !is_valid {
             // The fault is located at the start of the block, because the offset at which the decoder fails depends on
             // how the input is split.
-            let message = format!("{} does not decompress", self.block_name);
+            let message = format!("{} cannot be decompressed", self.block_name);
             self.result.add_fault(&code::POSTGRES_BLOCK, self.block_offset, message);
             self.state = State::Ended;
         }
@@ -300,7 +300,7 @@ impl CustomDumpProbe {
         if entry.has_data && offset_state != NO_DATA {
             if to_u64(self.missing_blocks.len()) >= self.max_blocks {
                 let limit = self.max_blocks;
-                let message = format!("more than {limit} tables (--limit references={limit})");
+                let message = format!("the dump has more than {limit} tables; raise --limit references=N");
                 self.end_with(&code::LIMIT_REACHED, message);
                 return Some(());
             }
@@ -331,7 +331,7 @@ impl CustomDumpProbe {
                 self.result.push_fault(ContentFault {
                     code: &code::POSTGRES_BLOCK,
                     severity: Some(Severity::Warning),
-                    message: "data follows the dump; pg_restore ignores it".to_owned(),
+                    message: "there is trailing data after the dump, which pg_restore ignores".to_owned(),
                     offset: Some(self.offset),
                 });
                 self.state = State::Ended;
@@ -372,7 +372,7 @@ impl CustomDumpProbe {
         self.state = State::AwaitingBlock;
         self.restored.has_rows |= self.rows.has_rows();
         let problem = match self.utf8.as_ref().and_then(Utf8Check::invalid) {
-            Some(at) => Some((&code::SQL_NOT_TEXT, format!("byte {at} of its rows is no UTF-8"))),
+            Some(at) => Some((&code::SQL_NOT_TEXT, format!("byte {at} of its rows is not valid UTF-8"))),
             None => self.rows.problem(),
         };
         if let Some((code, problem)) = problem {

@@ -151,8 +151,8 @@ impl<'a> DataDirectories<'a> {
 
             let Some(control) = data.control else { continue };
             if control.wal.is_none() && data.label.is_none() {
-                let message = "the server was running, and there is no backup_label: PostgreSQL can only start from \
-                               these files if they are a snapshot of all its file systems at one moment";
+                let message = "the server was running and there is no backup_label, so PostgreSQL can only start \
+                    from these files if they are an atomic snapshot of all its file systems";
                 faults.add_for(control.source, &code::POSTGRES_UNDECIDED, message.to_owned());
             }
             check_required_paths(disk, path, control.source, faults);
@@ -201,7 +201,7 @@ impl<'a> DataDirectories<'a> {
         let has_end = disk.wal(path).iter().any(|segment| segment.ends_backup(wal.range.start));
         if !has_end {
             let message = "the WAL ends before the end of the backup, and the server refuses to start without the \
-                           rest; copy pg_wal again after pg_backup_stop";
+                rest; copy pg_wal again after `pg_backup_stop`";
             add_missing_wal(faults, source, message.to_owned(), has_wal_archive);
         }
     }
@@ -259,16 +259,22 @@ impl<'a> DataDirectories<'a> {
             Some(true) => {}
             // The tablespace should be another inner archive.
             _ if is_map_in_inner_archive => {
-                report_missing_tablespace(&format!("{number}.tar was not packed"), map_source, faults);
+                report_missing_tablespace(&format!("{number}.tar is not in the archive"), map_source, faults);
             }
             // A manifest states which archives the backup needs, so they are not checked here.
             Some(false) if self.manifest_wal.is_some() => {}
             Some(false) => {
-                report_missing_tablespace(&format!("{number}.tar is not beside this archive"), map_source, faults);
+                report_missing_tablespace(
+                    &format!("there is no {number}.tar next to this archive"),
+                    map_source,
+                    faults,
+                );
             }
             None => {
-                let message =
-                    format!("tablespace {number} is not here: a restore needs {number}.tar of the same backup");
+                let message = format!(
+                    "tablespace {number} is not in this archive; a restore also needs {number}.tar from the same \
+                     backup"
+                );
                 faults.add_for(map_source, &code::POSTGRES_UNDECIDED, message);
             }
         }
@@ -297,8 +303,8 @@ impl<'a> DataDirectories<'a> {
     fn check_previous(&self, source: &MemberEvidence, previous: u64, faults: &mut Faults) {
         let mut labels = self.directories.values().filter_map(|data| data.label);
         if !labels.any(|label| label.wal.range.start == previous) {
-            let message =
-                "incremental backup: the one before it is not in this archive; restore both with pg_combinebackup";
+            let message = "this backup is incremental, and the previous backup is not in this archive; restore both \
+                with `pg_combinebackup`";
             faults.add_for(source, &code::POSTGRES_INCREMENTAL, message.to_owned());
         }
     }
@@ -349,7 +355,7 @@ fn check_tablespace_link(
     if has_own_archive || target.is_empty() {
         return;
     }
-    let problem = format!("pg_tblspc/{number} leads to /{}, which was not packed", escaped_short(target));
+    let problem = format!("pg_tblspc/{number} points to /{}, which is not in the archive", escaped_short(target));
     report_missing_tablespace(&problem, source, faults);
 }
 
@@ -359,8 +365,8 @@ fn report_missing_tablespace(problem: &str, source: &MemberEvidence, faults: &mu
 
 fn report_dereferenced_tablespace(number: u32, source: &MemberEvidence, faults: &mut Faults) {
     let message = format!(
-        "pg_tblspc/{number} is a folder, as `tar --dereference` packs it, and the server refuses to \
-         start from a backup with one: move it elsewhere after the restore, and make a link to it"
+        "pg_tblspc/{number} is a directory instead of a link, as `tar --dereference` stores it, so the server \
+         refuses to start from this backup; after the restore, move the directory elsewhere and create a link to it"
     );
     faults.add_for(source, &code::POSTGRES_FOLDER, message);
 }
@@ -379,7 +385,7 @@ fn check_start(
     for (code, message) in problems {
         if code == &code::POSTGRES_WAL_MISSING {
             let file = escaped_short(wal.file.as_bytes());
-            let message = format!("WAL segment {file} is missing, and the server starts from it");
+            let message = format!("WAL segment {file} is missing, and the server needs it to start");
             add_missing_wal(faults, source, message, has_wal_archive);
         } else {
             faults.add_for(source, code, message);
@@ -390,7 +396,11 @@ fn check_start(
 
 /// Reports missing WAL. This is only a warning if the server has a WAL archive, from which it can fetch the WAL.
 fn add_missing_wal(faults: &mut Faults, source: &MemberEvidence, message: String, has_wal_archive: bool) {
-    let advice = if has_wal_archive { "; restore it from the WAL archive that the settings name" } else { "" };
+    let advice = if has_wal_archive {
+        "; restore it from the WAL archive that is configured in the server's settings"
+    } else {
+        ""
+    };
     let severity = has_wal_archive.then_some(Severity::Warning);
     faults.add_with_severity(source, &code::POSTGRES_WAL_MISSING, severity, message + advice);
 }
@@ -402,7 +412,8 @@ fn check_transactions(disk: &Disk<'_>, directory: &[u8], source: &MemberEvidence
     let files = directories.iter().flat_map(|directory| disk.below(directory));
     let is_truncated = |bytes: u64| bytes == 0 || !bytes.is_multiple_of(PAGE_BYTES);
     for file in files.filter(|found| found.file.size.is_some_and(is_truncated)) {
-        let message = format!("the server does not start: {} is empty or was cut", escaped_short(file.file.path));
+        let message =
+            format!("the server cannot start because {} is empty or truncated", escaped_short(file.file.path));
         faults.add_for(source, &code::POSTGRES_FOLDER, message);
     }
 }
@@ -412,8 +423,10 @@ fn check_required_paths(disk: &Disk<'_>, directory: &[u8], source: &MemberEviden
         REQUIRED_PATHS.into_iter().filter(|name| !disk.has_prefix(&inside(directory, name))).collect();
     if !missing.is_empty() {
         let missing = missing.join(", ");
-        let message =
-            format!("the server does not run without {missing}, which was not packed; pack empty folders, too");
+        let message = format!(
+            "the server cannot run without {missing}, which is not in the archive; include empty directories in the \
+             backup"
+        );
         faults.add_for(source, &code::POSTGRES_FOLDER, message);
     }
 }
@@ -422,7 +435,7 @@ fn check_mode(disk: &Disk<'_>, directory: &[u8], source: &MemberEvidence, faults
     if let Some(FileContent::Nothing { mode }) = disk.at(directory).map(|found| found.file.content)
         && mode & REFUSED_MODE != 0
     {
-        let message = format!("the mode of the data directory is {mode:04o}, and must be 0700 or 0750");
+        let message = format!("the mode of the data directory is {mode:04o}, but must be 0700 or 0750");
         faults.add_for(source, &code::POSTGRES_MODE, message);
     }
 }
@@ -432,7 +445,7 @@ fn check_hba_file(disk: &Disk<'_>, directory: &[u8], source: &MemberEvidence, fa
     let hba_bytes = disk.at(&inside(directory, "pg_hba.conf")).and_then(|found| found.file.size).unwrap_or(0);
     let has_settings = disk.at(&inside(directory, "postgresql.conf")).is_some();
     if has_settings && hba_bytes == 0 {
-        let message = "the server does not start until you write a new pg_hba.conf: it is missing or empty";
+        let message = "pg_hba.conf is missing or empty, so the server cannot start; write a new one after the restore";
         faults.add_with_severity(source, &code::POSTGRES_FOLDER, Some(Severity::Warning), message.to_owned());
     }
 }

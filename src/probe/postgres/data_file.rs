@@ -19,8 +19,9 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-data-file",
-    about: "a file in a data directory of PostgreSQL that tells what a server needs to start there, which [[checksums]] requires: \
-            `backup_label`, `tablespace_map`, `postgresql.conf`, `postgresql.auto.conf` or `pg_filenode.map`",
+    about: "reads `backup_label`, `tablespace_map`, `postgresql.conf`, `postgresql.auto.conf` or `pg_filenode.map` \
+            in a PostgreSQL data directory. These files show what the server needs to start, and a `[[checksums]]` \
+            rule then requires it",
     ..ProbeKind::new(|input| {
         let path = input.path.to_vec();
         check_whole(input, move |bytes, result| check(&path, bytes, result))
@@ -126,7 +127,7 @@ pub(crate) fn read(path: &[u8], content: &[u8]) -> Result<Option<DataFile>, &'st
     let file = match name {
         "global/pg_control" => ControlFile::parse(content).ok_or("its checksum is wrong")?.into_data_file(),
         "backup_label" => label(&text())
-            .ok_or("it does not begin with where the WAL starts, or was changed by a terminal or an editor")?,
+            .ok_or("it does not begin with the start location of the WAL, or was changed by a terminal or an editor")?,
         "tablespace_map" => DataFile::Tablespaces(text().lines().filter_map(tablespace).collect()),
         "pg_filenode.map" => DataFile::FileMap(file_map(content).ok_or("its checksum is wrong")?),
         _ => settings(&text()),
@@ -150,7 +151,9 @@ impl Evidence {
 fn check(path: &[u8], bytes: &[u8], result: &mut ProbeResult) {
     match read(path, bytes) {
         Ok(file) => result.evidence.extend(file.and_then(|file| Evidence::of_data_file(path, file))),
-        Err(problem) => result.add_fault(&code::POSTGRES_CONTROL, None, format!("the server refuses it: {problem}")),
+        Err(problem) => {
+            result.add_fault(&code::POSTGRES_CONTROL, None, format!("the server refuses this file: {problem}"))
+        }
     }
 }
 

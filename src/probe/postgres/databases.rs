@@ -84,7 +84,8 @@ impl<'a> CatalogCheck<'_, 'a> {
         for CatalogRow { number, name, .. } in self.databases().filter(|row| self.directory_of(row.number).is_none()) {
             let name = escaped_short(name.as_bytes());
             let message = format!(
-                "database {name} has no folder, such as base/{number}: it is missing, or was created or deleted while the backup was made"
+                "database {name} has no directory, such as base/{number}; either it is missing, or the database was \
+                 created or dropped during the backup"
             );
             faults.add_for(self.source, &code::POSTGRES_UNDECIDED, message);
         }
@@ -97,8 +98,10 @@ impl<'a> CatalogCheck<'_, 'a> {
         for CatalogRow { number, name, .. } in self.databases() {
             let name = escaped_short(name.as_bytes());
             let Some(directory) = self.directory_of(*number) else {
-                let message =
-                    format!("database {name} is missing: there is no folder base/{number}, nor one in a tablespace");
+                let message = format!(
+                    "database {name} is missing: there is no directory base/{number}, and no directory for it in a \
+                     tablespace"
+                );
                 faults.add_for(self.source, &code::POSTGRES_FOLDER, message);
                 continue;
             };
@@ -115,7 +118,7 @@ impl<'a> CatalogCheck<'_, 'a> {
         // A missing tablespace that still has its link was already reported by the check of the data directory.
         let is_linked = |space: &u32| self.disk.at(&inside(self.directory, &format!("pg_tblspc/{space}"))).is_some();
         for space in missing_spaces.iter().filter(|space| !is_linked(space)) {
-            let message = format!("tablespace is missing: there is neither a folder nor a link pg_tblspc/{space}");
+            let message = format!("tablespace is missing: there is no directory or link pg_tblspc/{space}");
             faults.add_for(self.source, &code::POSTGRES_FOLDER, message);
         }
     }
@@ -185,11 +188,11 @@ impl<'a> CatalogCheck<'_, 'a> {
             format!("is missing: there is no file {shown}")
         } else if bytes % PAGE_BYTES != 0 || has_too_few_pages {
             format!(
-                "was cut: {shown} has {bytes} bytes, expected at least {}",
+                "is truncated: {shown} has {bytes} bytes, expected at least {}",
                 u64::from(table.pages).saturating_mul(PAGE_BYTES)
             )
         } else if bytes == 0 && table.is_never_empty {
-            format!("is empty: {shown} has no page")
+            format!("is empty: {shown} has no pages")
         } else {
             return;
         };

@@ -49,8 +49,8 @@ impl<'b> DumpHeader<'b> {
             is_time_valid &= (-1..=max).contains(&fields.number()?);
         }
         if !is_time_valid {
-            let problem =
-                "invalid time; line feeds may have been changed, as by `docker exec -t` or a pipe of PowerShell";
+            let problem = "invalid timestamp; line feeds may have been converted, for example by `docker exec -t` or \
+                a PowerShell pipe";
             return Some(Err(problem.to_owned()));
         }
 

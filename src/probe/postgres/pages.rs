@@ -13,8 +13,9 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-pages",
-    about: "the pages of a table or index of a PostgreSQL server that was stopped and has data checksums: each must match its \
-            checksum. Files with other names than `16384` or `16384.1` are ignored. [[checksums]] finds out from them which files there must be",
+    about: "checks each page of a PostgreSQL table or index against its checksum, if the server was stopped and has \
+            data checksums enabled. Only files with names like `16384` or `16384.1` are checked. A `[[checksums]]` \
+            rule uses their content to determine which files must exist",
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
         let directory = parent_path(input.path).to_vec();
         Box::new(PagesProbe {

@@ -10,8 +10,9 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-rows",
-    about: "the rows of a table in a dump by `pg_dump --format tar` or `directory`: they must be complete up to the line `\\.` or, with \
-            `--inserts`, the last statement, and have the same number of columns",
+    about: "checks the rows of a table in a dump written by `pg_dump --format tar` or `--format directory`. The rows \
+            must be complete up to the line `\\.` (with `--inserts`, up to the last statement), and must all have \
+            the same number of columns",
     ..ProbeKind::new(|_| Box::new(RowsProbe::default()))
 };
 
@@ -85,7 +86,7 @@ impl RowsProbe {
         let is_empty_without_copy = self.start == NO_INSERTS;
         let is_complete = is_complete_copy || has_complete_inserts || is_empty_without_copy;
         if !is_complete {
-            return Some((&code::POSTGRES_ROWS, "rows are truncated: the line that ends them is missing".to_owned()));
+            return Some((&code::POSTGRES_ROWS, "rows are truncated: the end marker is missing".to_owned()));
         }
 
         // Columns can only be counted in the format of `COPY`.

@@ -19,12 +19,13 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-toc",
-    about: "the table of contents of `pg_dump --format tar`; [[checksums]] requires the data files that it names",
+    about: "checks the table of contents of a dump written by `pg_dump --format tar`. A `[[checksums]]` rule then \
+            requires the data files that it lists",
     facts: &[
         ("database", "name of the database"),
         ("server-version", "version of the server"),
         ("dump-version", "version of `pg_dump`"),
-        ("entries", "number of entries, such as tables, indexes and functions"),
+        ("entries", "number of entries in the table of contents, such as tables, indexes and functions"),
         ("data-files", "number of data files"),
     ],
     ..ProbeKind::new(|input| {
@@ -55,7 +56,8 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
 /// The probe for a list of large objects, in which each line has an OID and a file name.
 pub(crate) static LARGE_OBJECTS: ProbeKind = ProbeKind {
     name: "postgres-large-objects",
-    about: "a list of large objects in a dump by `pg_dump --format tar`; [[checksums]] requires the files that it names",
+    about: "checks a list of large objects in a dump written by `pg_dump --format tar`. A `[[checksums]]` rule then \
+            requires the files that it lists",
     ..ProbeKind::new(|input| {
         let directory = directory_prefix(input.path);
         check_whole(input, move |bytes, result| check_large_objects(&directory, bytes, result))

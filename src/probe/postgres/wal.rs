@@ -21,7 +21,8 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-wal",
-    about: "a WAL segment of PostgreSQL; [[checksums]] requires those that a `backup_manifest` names to be valid",
+    about: "checks a WAL segment of PostgreSQL. A `[[checksums]]` rule requires the segments that a \
+            `backup_manifest` refers to, and they must be valid",
     facts: &[
         ("start", "position of its first byte, such as `0/3000000`"),
         ("valid-to", "end of its last valid record"),
@@ -170,7 +171,7 @@ impl WalReader {
         let is_later_version = is_magic(header.magic) && !MAGICS.contains(&header.magic);
         self.segment.is_unknown = is_big_endian || is_later_version;
         if is_big_endian {
-            return Err("it is of a machine with another byte order, which is not supported".to_owned());
+            return Err("it was written on a machine with a different byte order, which is not supported".to_owned());
         }
         let is_segment = is_magic(header.magic)
             && header.flags & HAS_LONG_HEADER != 0
@@ -188,7 +189,7 @@ impl WalReader {
 
         let expected = segment_name(self.segment.timeline, header.address, segment_bytes);
         if !self.segment.name.eq_ignore_ascii_case(&expected) {
-            return Err(format!("it is segment {expected}"));
+            return Err(format!("its content belongs to segment {expected}"));
         }
         Ok(())
     }
@@ -211,7 +212,9 @@ impl WalReader {
         let is_valid = is_expected_page && has_valid_flags && has_valid_timeline;
         self.timeline = header.timeline;
         if !is_valid {
-            return self.chain.end(position, format!("page at {} is invalid, or of older WAL", lsn(position)));
+            return self
+                .chain
+                .end(position, format!("page at {} is invalid, or is left over from older WAL", lsn(position)));
         }
 
         let header_bytes = if is_first { FIRST_HEADER_BYTES } else { PAGE_HEADER_BYTES };

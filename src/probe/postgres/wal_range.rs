@@ -33,7 +33,7 @@ fn check_range(range: WalRange, segments: &[&WalSegment]) -> Result<(), (&'stati
     let mut open_record: Option<OpenRecord> = None;
     while position < range.end {
         let Some(segment) = find_segment(segments, position, range.timeline) else {
-            let message = format!("{needed}, but that at {} is missing", lsn(position));
+            let message = format!("{needed}, but the WAL at {} is missing", lsn(position));
             return Err((&code::POSTGRES_WAL_MISSING, message));
         };
         let code = if segment.is_unknown { &code::POSTGRES_UNDECIDED } else { &code::POSTGRES_WAL };
@@ -43,7 +43,7 @@ fn check_range(range: WalRange, segments: &[&WalSegment]) -> Result<(), (&'stati
         // `tail_is_valid` is `None` if there is no open record, or if it continues beyond this segment.
         let tail_is_valid = open_record.as_mut().and_then(|record| record.continue_with(&segment.tail));
         if tail_is_valid == Some(false) {
-            return damaged("the record that begins in the segment before it has a wrong CRC");
+            return damaged("the record that begins in the previous segment has a wrong CRC");
         }
         if segment.valid_to < range.end.min(end) {
             return damaged(&segment.problem);

@@ -98,7 +98,7 @@ impl<M: Copy> DecryptionCheck<'_, M> {
 
         let Some((member, index)) = first_failure else { return };
         let message = if *decrypted == 0 {
-            format!("no entry from {index} on can be decrypted: the key does not belong to this log")
+            format!("entry {index} and all later entries cannot be decrypted, so the key does not belong to this log")
         } else {
             format!("cannot be decrypted with the node's key: {}", describe_entries(index, failures))
         };
@@ -153,7 +153,7 @@ impl<M: Copy> DecryptionCheck<'_, M> {
         if keys.is_none() {
             let message = match unlock_keys.len() {
                 1 => "wrong unlock key".to_owned(),
-                count => format!("none of the {count} given unlock keys is the right one"),
+                count => format!("none of the {count} given unlock keys is correct"),
             };
             self.faults.add(member, &code::SWARM_UNLOCK_KEY_WRONG, message);
         } else if let Some(file) = &key_file.locked_file
@@ -187,8 +187,10 @@ impl<M: Copy> DecryptionCheck<'_, M> {
     fn report_dropped(&mut self, files: &[(M, MutexGuard<'_, EncryptedEntries>)]) {
         for (member, entries) in files {
             if let Some(index) = entries.last_dropped.filter(|index| *index > self.snapshot_index) {
-                let message =
-                    format!("entries up to {index} not decrypted: too many to hold; raise --limit raft-held-bytes=N");
+                let message = format!(
+                    "entries up to {index} were not decrypted because there are too many to keep in memory; raise \
+                     --limit raft-held-bytes=N"
+                );
                 self.faults.add(*member, &code::LIMIT_REACHED, message);
             }
         }

@@ -23,9 +23,9 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-key",
     about: "checks a Swarm node's key file (`swarm-node.key`), which holds the keys of the Raft log",
     facts: &[
-        ("locked", "`yes` if an unlock key is needed, else `no`"),
+        ("locked", "`yes` if an unlock key is needed, otherwise `no`"),
         ("kek-version", "version of the unlock key; each rotation increments it"),
-        ("cipher", "encryption of the Raft log's key: `none`, `secretbox`, `fernet`"),
+        ("cipher", "encryption of the Raft log's key: `none`, `secretbox` or `fernet`"),
         ("rotation", "`pending` if the Raft log's key was being rotated"),
     ],
     ..ProbeKind::new(|input| check_whole(input, check))
@@ -147,12 +147,15 @@ impl<'a> PemFile<'a> {
         let current = self.current.map(parse_key).transpose()?;
         let pending = self.pending.map(parse_key).transpose()?;
         if current.is_none() && pending.is_some() {
-            return Err("header raft-dek-pending without raft-dek, which Docker refuses");
+            return Err("header raft-dek-pending is present without raft-dek, so Docker refuses the file");
         }
         let key_file = SwarmKeyFile { current, pending, locked_file: None };
         let has_plain_log_key = key_file.keys().any(|key| matches!(key, MaybeEncrypted::Plain(_)));
         if has_plain_log_key && self.is_encrypted {
-            return Err("private key is encrypted, but the Raft log's key is not; Docker needs both or neither");
+            return Err(
+                "private key is encrypted, but the Raft log's key is not; Docker requires that both or neither are \
+                 encrypted",
+            );
         }
 
         result.add_fact("locked", if key_file.is_locked() || self.is_encrypted { "yes" } else { "no" });
@@ -167,12 +170,13 @@ impl<'a> PemFile<'a> {
             result.add_fact("rotation", "pending");
         }
         if has_plain_log_key {
-            let message = "key of the Raft log is not encrypted: anyone with this archive can read all Swarm secrets";
+            let message =
+                "key of the Raft log is not encrypted, so anyone with this archive can read all Swarm secrets";
             result.add_fault(&code::SWARM_KEY_IN_CLEAR, None, message);
         }
         if key_file.is_locked() {
-            let message = "autolock is on, so Docker's own restore fails; run `veritar unlock-swarm` on the restored files \
-                           before docker starts";
+            let message = "autolock is on, so Docker's own restore procedure fails; run `veritar unlock-swarm` on \
+                the restored files before you start Docker";
             result.add_fault(&code::SWARM_AUTOLOCKED, None, message);
         }
         Ok(key_file)

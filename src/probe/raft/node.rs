@@ -183,8 +183,9 @@ impl<M: Copy> NodeCheck<'_, M> {
             && recorded > 0
             && let Some((member, _)) = files.first()
         {
-            let message =
-                format!("no snapshot of entry {recorded}, without which etcd before version 3.7 does not start");
+            let message = format!(
+                "the snapshot at entry {recorded} is missing, and etcd before version 3.7 cannot start without it"
+            );
             self.faults.add_with_severity(*member, &code::RAFT_SNAPSHOT_MISSING, Some(Severity::Warning), message);
         }
     }
@@ -242,16 +243,20 @@ impl<M: Copy> NodeCheck<'_, M> {
     /// other while etcd is running. The consequences in the messages were observed with etcd 3.4.
     fn check_database(&mut self, member: M, applied: u64, last: u64) {
         let message = if applied > last {
-            format!("etcd ignores the next changes: its database has entry {applied}, but the log ends at entry {last}")
+            format!(
+                "etcd will ignore new changes, because its database is at entry {applied} but the log ends at entry \
+                 {last}"
+            )
         } else if applied < self.snapshot_index {
             let snapshot = self.snapshot_index;
             format!(
-                "etcd does not start: its database ends at entry {applied}, but the log begins after entry {snapshot}"
+                "etcd cannot start, because its database ends at entry {applied} but the log begins after entry \
+                 {snapshot}"
             )
         } else {
             return;
         };
-        let advice = "; stop etcd before its folder is archived";
+        let advice = "; stop etcd before you archive its directory";
         self.faults.add(member, &code::RAFT_ENTRIES_MISSING, message + advice);
     }
 
@@ -263,7 +268,7 @@ impl<M: Copy> NodeCheck<'_, M> {
         match file.end {
             FileEnd::Torn(start) if stopped_normally => {
                 let message = format!(
-                    "record at byte {start} is incomplete, although the engine stopped normally: data was lost"
+                    "record at byte {start} is incomplete although the engine stopped normally, so data was lost"
                 );
                 self.faults.add(member, &code::RAFT_LOG_DAMAGED, message);
             }
@@ -288,7 +293,8 @@ impl<M: Copy> NodeCheck<'_, M> {
                 let commit = files.iter().rev().find_map(|(_, file)| file.state).map_or(0, |state| state.commit);
                 if file.last > commit.max(self.snapshot_index) {
                     let message = format!(
-                        "entry {} is not committed, although the engine stopped normally: the end of the log is missing",
+                        "entry {} is not committed although the engine stopped normally, so the end of the log is \
+                         missing",
                         file.last
                     );
                     self.faults.add(member, &code::RAFT_LOG_CUT, message);
@@ -327,7 +333,8 @@ impl<M: Copy> NodeCheck<'_, M> {
             && let Some((member, file)) = files.last()
             && matches!(file.end, FileEnd::Clean { .. })
         {
-            let message = "log has no entries: the node had just become a manager, and had no data yet".to_owned();
+            let message =
+                "log has no entries, because the node had just become a manager and had no data yet".to_owned();
             self.faults.add(*member, &code::RAFT_ENTRIES_MISSING, message);
             return file.last;
         }

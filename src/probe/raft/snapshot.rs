@@ -23,7 +23,8 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-snapshot",
-    about: "checks a snapshot of a Raft log (`<term>-<index>.snap`): its checksum, and whether its name is right",
+    about: "checks a snapshot of a Raft log (`<term>-<index>.snap`): its checksum, and whether its name matches its \
+            content",
     facts: &[
         ("index", "index of the last entry in the snapshot"),
         ("term", "term of that entry"),

@@ -84,7 +84,7 @@ fn decrypt(file: &PemFile<'_>, keys: &SwarmKeyFile, unlock_key: &UnlockKey) -> R
         Ok(private_key) if is_intact_private_key(&private_key) => private_key,
         Err(DecryptionError::WrongPassword) if !is_key_proven => return Err(UnlockError::WrongKey),
         Ok(_) | Err(DecryptionError::WrongPassword) => {
-            return Err(UnlockError::Damaged("the unlock key is right, but the private key is damaged"));
+            return Err(UnlockError::Damaged("the unlock key is correct, but the private key is damaged"));
         }
         Err(error) => return Err(error.into()),
     };

@@ -27,7 +27,8 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-log",
-    about: "checks a WAL file of a Raft log (`<sequence>-<index>.wal`): checksums, missing entries, and its end",
+    about: "checks a WAL file of a Raft log (`<sequence>-<index>.wal`): its checksums, whether entries are missing, \
+            and whether it ends properly",
     facts: &[
         ("sequence", "sequence number of the file, from its name"),
         ("entries", "number of entries"),
@@ -172,7 +173,7 @@ impl WalFile {
     fn add_metadata(&mut self, data: &[u8]) -> Result<(), String> {
         let metadata = Sha256::digest(data).into();
         if self.metadata.is_some_and(|known| known != metadata) {
-            return Err("metadata differs from that at the start of the file".to_owned());
+            return Err("metadata differs from the metadata at the start of the file".to_owned());
         }
         self.metadata = Some(metadata);
         let mut fields = ProtobufFields(data);
@@ -257,7 +258,7 @@ impl WalFile {
         }
         let went_back = self.state.is_some_and(|known| term < known.term || commit < known.commit);
         if went_back || term == 0 {
-            return Err("invalid hard state: its term is 0, or term or commit index went back".to_owned());
+            return Err("invalid hard state: its term is 0, or its term or commit index decreased".to_owned());
         }
         self.state = Some(HardState { term, commit });
         Ok(())
@@ -310,7 +311,7 @@ impl WalFile {
             return;
         };
         if name.sequence == 0 && initial_checksum.is_some_and(|checksum| checksum != 0) {
-            let message = "named as the first file of the log, but it continues an earlier one";
+            let message = "the file is named like the first file of the log, but continues an earlier file";
             result.add_fault(&code::RAFT_WRONG_NAME, None, message);
         }
         if (name.sequence == 0) != (name.index == 0) {

@@ -39,7 +39,7 @@ impl StoredManifest {
         let is_compressed = matches!(content.digest, TarDigest::Known(_));
         if is_compressed && self.declared_uncompressed.binary_search(&position).is_ok() {
             return Some(
-                "it is compressed although its media type is that of a plain tar, and only Docker detects that",
+                "it is compressed although its media type says that it is a plain tar, and only Docker detects this",
             );
         }
         content.containerd_refusal.as_deref()
@@ -200,7 +200,7 @@ impl ReferenceGraph {
         let Some(diff_ids) = configs.get(&manifest.config).filter(|diff_ids| !diff_ids.is_empty()) else { return };
         if manifest.layers.len() != diff_ids.len() {
             let message = format!(
-                "the manifest lists {} layers, and the configuration {}",
+                "the manifest lists {} layers, but the configuration lists {}",
                 manifest.layers.len(),
                 diff_ids.len()
             );
@@ -224,7 +224,7 @@ impl ReferenceGraph {
                 report(Some(*target), code, format!("layer cannot be unpacked: {}: {fault}", name()));
             } else if digest.is_some_and(|digest| digest != *diff_id) {
                 let is_elsewhere = digest.is_some_and(|digest| diff_ids.contains(&digest));
-                let what = if is_elsewhere { "has another place" } else { "is another one" };
+                let what = if is_elsewhere { "has a different position" } else { "has a different digest" };
                 report(None, &code::IMAGE_LAYERS, format!("layer {position} {what} in the configuration: {}", name()));
             }
             if let Some(docker_refusal) = docker_refusal {
@@ -304,7 +304,7 @@ impl ReferenceGraph {
         }
 
         let message =
-            format!("{skipped} of {} layers were not unpacked, and only compared with their digests", layers.len());
+            format!("{skipped} of {} layers were not unpacked, so only their digests were compared", layers.len());
         Some(BrokenReference::for_image(Vec::new(), &code::IMAGE_NOT_UNPACKED, message))
     }
 }

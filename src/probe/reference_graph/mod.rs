@@ -323,7 +323,9 @@ impl ReferenceGraph {
     pub fn finish(mut self, max_problems: usize) -> Result<Vec<BrokenReference>, ContentFault> {
         let unchecked = |message| ContentFault { code: &code::LIMIT_REACHED, severity: None, message, offset: None };
         if self.has_unread_member {
-            return Err(unchecked("references not checked: a member that they may lead to was not read".to_owned()));
+            return Err(unchecked(
+                "references not checked because a member that they may point to was not read".to_owned(),
+            ));
         }
         for (path, reference) in std::mem::take(&mut self.increments) {
             if reference.needed_after > Some(self.full_up_to) {
@@ -339,8 +341,10 @@ impl ReferenceGraph {
         let search_result =
             if self.is_limit_reached { None } else { ReferenceSearch::new(&mut self, max_problems).find_problems() };
         let Some(SearchResult { problems, needed_names }) = search_result else {
-            let message =
-                format!("references not checked: more than {limit} names and references; raise --limit references=N");
+            let message = format!(
+                "references not checked because there are more than {limit} names and references; raise --limit \
+                 references=N"
+            );
             return Err(unchecked(message));
         };
         let problems = problems.finish();
@@ -427,7 +431,7 @@ impl BrokenReference {
             }
             ReferenceProblem::Incomplete => (&code::REFERENCE_INCOMPLETE, format!("{role} is incomplete: {name}")),
             ReferenceProblem::Duplicate => {
-                (&code::REFERENCE_DUPLICATE, format!("{name} is not unique: another member has the same"))
+                (&code::REFERENCE_DUPLICATE, format!("{name} is not unique: another member has the same value"))
             }
             ReferenceProblem::Image(code, message) => (*code, message.clone()),
         };

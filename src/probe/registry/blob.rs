@@ -17,7 +17,8 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-blob",
-    about: "checks a registry blob: its SHA-256 must match its path, and all references of a manifest must exist",
+    about: "checks a registry blob. Its SHA-256 must match its path. If the blob is a manifest, everything that it \
+            refers to must exist",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| {
         let path =
@@ -28,7 +29,8 @@ pub(super) const KIND: ProbeKind = ProbeKind {
 
 pub(super) const OCI_KIND: ProbeKind = ProbeKind {
     name: "oci-blob",
-    about: "checks a blob of an OCI image layout: its SHA-256 must match its path, and all references of a manifest must exist",
+    about: "checks a blob of an OCI image layout. Its SHA-256 must match its path. If the blob is a manifest, \
+            everything that it refers to must exist",
     start: |input| {
         let path = BlobPath::parse_in_layout(input.path).ok_or("path is not blobs/sha256/<64 digits>");
         let layout_path = String::from_utf8_lossy(input.path).into_owned();
@@ -63,7 +65,7 @@ impl BlobProbe {
             (Some(path), Some(digest)) => {
                 if !path.is_in_right_directory() {
                     let (actual, expected) = (escaped_short(path.directory), digest.get(..2).unwrap_or_default());
-                    let message = format!("blob is in folder {actual}, expected {expected}");
+                    let message = format!("blob is in directory {actual}, expected {expected}");
                     result.add_fault(&code::REGISTRY_BLOB_MISPLACED, None, message);
                 }
                 let on_mismatch = ContentFault {

@@ -15,7 +15,8 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-id-blob",
-    about: "checks a blob that DTR stores by ID: its size and its path, and the layers of images; only the metadata backup holds its digest",
+    about: "checks the size and path of a blob that DTR stores by ID, and its content if it is an image layer. The \
+            digest of the blob is only recorded in the metadata backup",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(IdBlobProbe::new(input)))
 };
@@ -33,7 +34,7 @@ impl IdBlobProbe {
         let message = match &path {
             Some(path) if path.is_in_right_directory() => None,
             Some(path) => Some(format!(
-                "blob is in folder {}, but its ID is {}",
+                "blob is in directory {}, but its ID is {}",
                 escaped_short(path.directory),
                 escaped_short(path.name)
             )),

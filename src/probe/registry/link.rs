@@ -18,8 +18,8 @@ const LINK_BYTES: usize = 71;
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-link",
-    about: "checks a registry link file: it must hold the digest in its path and nothing else, and the blob must exist; \
-            a tag's directory must hold a link to its manifest",
+    about: "checks a registry link file. It must contain only the digest that is in its path, and the blob must \
+            exist. The directory of a tag must contain a link to the tag's manifest",
     ..ProbeKind::new(|input| Box::new(LinkProbe::new(input)))
 };
 
@@ -122,7 +122,7 @@ impl Probe for LinkProbe {
         let digest = self.content.strip_prefix(PREFIX).and_then(parse_digest);
         match (digest, self.path_digest.as_deref()) {
             (Some(digest), Some(path_digest)) if has_right_size && digest != path_digest => {
-                let message = format!("links to sha256:{digest}, but its path names sha256:{path_digest}");
+                let message = format!("links to sha256:{digest}, but its path contains sha256:{path_digest}");
                 result.add_fault(&code::REGISTRY_LINK_ELSEWHERE, None, message);
             }
             (Some(_), _) if has_right_size => {}

@@ -391,7 +391,8 @@ impl DumpContents {
     /// line, if there is one.
     pub(super) fn report_end(&self, cutoff: Option<Cutoff>, last_message: Option<String>, result: &mut ProbeResult) {
         if self.is_end_uncertain(cutoff) {
-            let message = format!("SQL dump by {} has no end marker, so it may be truncated", self.program.as_str());
+            let message =
+                format!("SQL dump written by {} has no end marker, so it may be truncated", self.program.as_str());
             result.add_fault(&code::SQL_NO_END, None, message);
             return;
         }
@@ -422,7 +423,8 @@ impl DumpContents {
             Some(format!("it ends{place} without the line `{}`", marker.as_str()))
         } else if let Some(offset) = self.rows_truncated_at.or(self.locked_at) {
             Some(format!(
-                "the rows of the table at offset {offset} have no end, `UNLOCK TABLES`; mysqldump could not read it"
+                "the rows of the table at offset {offset} do not end with `UNLOCK TABLES`, so mysqldump could not \
+                 read the table"
             ))
         } else if self.restriction.is_some() {
             Some(format!("it ends{place} without the line `\\unrestrict`"))
@@ -480,12 +482,13 @@ impl DumpContents {
     /// faults suppress some of these.
     pub(super) fn report(&self, has_messages: bool, result: &mut ProbeResult) {
         if !has_messages && let Some((offset, message)) = &self.first_message {
-            let message = format!("SQL dump contains a message of the program that wrote it: {message}");
+            let message = format!("SQL dump contains a message from the program that wrote it: {message}");
             result.add_fault(&code::SQL_MESSAGE, *offset, message);
         }
         let is_empty_sqlite = self.program == SqlProgram::Sqlite && !self.has_content;
         if is_empty_sqlite && result.faults().is_empty() {
-            let message = "no tables: the database is empty; sqlite3 makes an empty one if its path is wrong";
+            let message = "the database is empty and has no tables; check its path, because sqlite3 creates an empty \
+                database if the path is wrong";
             result.add_fault(&code::SQLITE_NO_TABLE, None, message);
         }
 
@@ -540,7 +543,7 @@ impl CharsetCheck {
 
     fn report(&self, result: &mut ProbeResult) {
         if self.has_question_mark {
-            let message = "its tables are in utf8mb4, and `SET NAMES` gives it a smaller character set";
+            let message = "the dump has tables in utf8mb4, but `SET NAMES` selects a smaller character set";
             result.add_fault(&code::DUMP_CHARACTERS, None, message);
         }
     }

@@ -41,17 +41,21 @@ pub(crate) use utf8::Utf8Check;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "sql-dump",
-    about: "a database dump as SQL by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or sqlite3: it must be \
-            complete up to the end marker of the program, and the rows of a table must have the same number of columns. SQL has no \
-            checksum, so changed values are not found",
+    about: "checks an SQL dump written by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or \
+            sqlite3. The dump must be complete up to the program's end marker, and all rows of a table must have \
+            the same number of columns. SQL dumps have no checksum, so changed values are not detected",
     settings: &[
-        ("end-marker", "`none`: the program writes none, and perhaps empty files for empty tables, such as mydumper"),
-        ("database", "name of a database that a dump by `pg_dumpall` must have"),
+        (
+            "end-marker",
+            "`none` is for programs such as mydumper, which write no end marker and may write empty files for empty \
+             tables",
+        ),
+        ("database", "name of a database that a dump written by `pg_dumpall` must contain"),
     ],
     facts: &[
         ("program", "the program that wrote the dump, such as `pg_dump`; missing if it is unknown"),
         ("server-version", "version of the database server; missing for SQLite"),
-        ("database", "name of the database, if the dump has only one and names it"),
+        ("database", "name of the database, if the dump contains only one and states its name"),
         ("tables", "number of tables that the dump creates"),
         ("rows", "number of rows in `COPY` statements of PostgreSQL"),
     ],
@@ -208,7 +212,8 @@ impl Dump {
                 let cutoff = reader.finish(&mut |part, offset| contents.add_part(&part, offset));
                 contents.set_rows(reader.rows());
                 if let Some(offset) = reader.changed_value() {
-                    let message = "line feeds were converted to CR LF, also those in values: they are restored changed";
+                    let message = "line feeds were converted to CR LF, including those inside values, so a restore \
+                        changes these values";
                     result.push_fault(ContentFault {
                         code: &code::MANGLED_NEWLINES,
                         severity: Some(Severity::Warning),
@@ -235,13 +240,13 @@ impl Dump {
     /// setting, so the fault is a warning, unless further messages interrupt the dump.
     fn report_messages(&self, result: &mut ProbeResult) {
         let Some(messages) = &self.messages else { return };
-        let writer = if messages.is_from_dump_program { "its program" } else { "another program" };
+        let writer = if messages.is_from_dump_program { "the program that wrote it" } else { "another program" };
         let skips_setting =
             matches!(self.contents.program(), SqlProgram::PgDump | SqlProgram::PgDumpAll | SqlProgram::Sqlite);
         result.push_fault(ContentFault {
             code: &code::SQL_MESSAGE,
             severity: (skips_setting && !messages.interrupt_dump).then_some(Severity::Warning),
-            message: format!("SQL dump starts with a message of {writer}: {}", messages.first),
+            message: format!("SQL dump starts with a message from {writer}: {}", messages.first),
             offset: Some(0),
         });
     }
@@ -293,7 +298,7 @@ impl Probe for SqlDumpProbe {
         }
         let Some(dump) = &mut self.dump else {
             if self.nul_offset.is_none() {
-                result.add_fault(&code::SQL_UNKNOWN, None, "not a SQL dump: its first lines are unknown");
+                result.add_fault(&code::SQL_UNKNOWN, None, "not an SQL dump: its first lines match no known format");
             }
             return result;
         };
@@ -302,7 +307,7 @@ impl Probe for SqlDumpProbe {
         if self.nul_offset.is_none()
             && let Some(offset) = dump.utf8.as_ref().and_then(Utf8Check::invalid)
         {
-            let message = format!("SQL dump in UTF-8 has other bytes, the first at offset {offset}");
+            let message = format!("SQL dump should be UTF-8 but contains invalid bytes, the first at offset {offset}");
             result.add_fault(&code::SQL_NOT_TEXT, offset, message);
         }
 
@@ -324,7 +329,7 @@ impl Probe for SqlDumpProbe {
         if result.faults().is_empty()
             && let Some(name) = &contents.missing_database
         {
-            result.add_fault(&code::SQL_NO_DATABASE, None, format!("the dump does not have the database {name}"));
+            result.add_fault(&code::SQL_NO_DATABASE, None, format!("the dump does not contain the database {name}"));
         }
         if self.is_one_of_several_files {
             result.retain_faults(|fault| fault.code != &code::SQL_NO_END);

@@ -56,7 +56,7 @@ impl SyntaxCheck {
     /// Records a flaw in the syntax of a statement. A row with the wrong number of values is reported elsewhere.
     pub(super) fn add_flaw(&mut self, statement: &[u8], table: &str, offset: u64, flaw: Flaw) {
         self.add(offset, || match flaw {
-            Flaw::Definition => "a line of a `CREATE TABLE` statement is no definition".to_owned(),
+            Flaw::Definition => "a line of a `CREATE TABLE` statement is not a definition".to_owned(),
             Flaw::AfterRow => format!("a row of {table} is followed by neither another row nor a semicolon"),
             _ => {
                 let words = statement.split(u8::is_ascii_whitespace).take(2);
@@ -108,8 +108,8 @@ fn describe(start: &[u8]) -> String {
     if line.contains(&b'\t') {
         ROWS_OUTSIDE_COPY.to_owned()
     } else if memmem::find(line, b": ").is_some() {
-        format!("the text {} is no statement", quoted(line))
+        format!("the text {} is not a statement", quoted(line))
     } else {
-        "text that is no statement".to_owned()
+        "text that is not a statement".to_owned()
     }
 }

@@ -429,7 +429,7 @@ impl<'a> DatabaseCheck<'a> {
         let stated = self.header.largest_root;
         if !self.is_damaged && stated > 0 && stated != largest_root {
             let message =
-                format!("the last first page of a table or index is {largest_root}, but the header says {stated}");
+                format!("the highest root page of a table or index is {largest_root}, but the header says {stated}");
             self.fault(&code::SQLITE_FREELIST, 1, message);
         } else if stated == 0 && self.header.is_incremental {
             let message = "the header enables incremental vacuum without a pointer map".to_owned();

@@ -63,7 +63,8 @@ pub(super) struct DatabaseHeader {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub(super) enum HeaderError {
     #[error(
-        "the first bytes are not those of a SQLite database; if it was encrypted, such as by SQLCipher, it cannot be checked"
+        "the file does not begin like an SQLite database; if it is encrypted, for example by SQLCipher, it cannot be \
+         checked"
     )]
     Magic,
     #[error("invalid page size of {0} bytes")]

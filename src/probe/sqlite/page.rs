@@ -60,7 +60,7 @@ impl PageType {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub(super) enum PageError {
-    #[error("more cells than fit")]
+    #[error("more cells than fit into the page")]
     CellCount,
     #[error("cell {0} is outside the area for cells")]
     CellOffset(u16),

@@ -29,7 +29,7 @@ pub enum ChecksumScope {
 
 /// The reason for not using a list that has a checksum of the archive, but not its SHA-256.
 pub(super) const OTHER_ALGORITHM: &str =
-    "it has no SHA-256 checksum of the archive, and others are not compared; write one with `sha256sum`";
+    "it has no SHA-256 checksum of the archive, and other algorithms are not compared; write one with `sha256sum`";
 
 /// A line with a digest.
 struct Line {
@@ -149,12 +149,15 @@ impl ChecksumList {
         // `lines_with_name` ignores case and `has_file_name` does not, so this finds `A.TAR` listed for `a.tar`. Those
         // are the same file on Windows, but not on Unix.
         if self.lines_with_name(paths).iter().any(|line| !line.has_file_name(paths)) {
-            return Some("its file name differs in upper and lower case; write it again with `sha256sum`".to_owned());
+            return Some(
+                "the file name in it differs in upper and lower case; write it again with `sha256sum`".to_owned(),
+            );
         }
         let is_possible = |listed: &&Vec<u8>| is_truncated(listed) || paths.iter().any(|path| could_name(listed, path));
         let name = String::from_utf8_lossy(self.garbled.iter().find(is_possible)?);
         Some(format!(
-            "its file name `{name}` is cut off or garbled; write it again with `sha256sum`, or with `Export-Csv -Encoding UTF8`"
+            "the file name `{name}` in it is truncated or garbled; write it again with `sha256sum`, or with \
+             `Export-Csv -Encoding UTF8`"
         ))
     }
 

@@ -28,8 +28,10 @@ impl ContentSummary {
         let archives = reported_archives(json)?;
         let [archive] = archives.as_slice() else {
             return Err(match archives.len() {
-                0 => "not a receipt or report by veritar".to_owned(),
-                count => format!("a report on {count} archives; only reports on one can be compared"),
+                0 => "not a veritar receipt or report".to_owned(),
+                count => {
+                    format!("the report covers {count} archives, but only a report on a single archive can be compared")
+                }
             });
         };
         let digest = archive.content.as_ref().and_then(|digests| from_hex(digests.get("sha256")?.as_bytes()));

@@ -20,7 +20,7 @@ pub enum ListingError {
     #[error(transparent)]
     Input(#[from] io::Error),
     /// A line does not describe a member.
-    #[error("line {line} is not a member of a listing: {reason}")]
+    #[error("line {line} of the listing does not describe a member: {reason}")]
     Line {
         /// The line number, starting at 1.
         line: u64,
@@ -85,7 +85,7 @@ fn parse_line(line: &[u8]) -> Result<Option<MemberLine<'static>>, String> {
         return Ok(None);
     }
     if serde_json::from_slice::<FindingLine>(line).is_ok() {
-        return Err("it is a finding; listings with --anomalies do not have all members".to_owned());
+        return Err("it is a finding, and a listing made with --anomalies does not include all members".to_owned());
     }
     let is_truncated = error.is_eof() || !line.ends_with(b"\n");
     Err(format!("{error}{}", if is_truncated { "; the listing is truncated" } else { "" }))

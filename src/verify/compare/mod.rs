@@ -114,7 +114,7 @@ impl Record {
     pub fn from_signatures(origin: &str, file: &[u8], certificates: &[Vec<u8>]) -> Option<Self> {
         let signatures = DetachedSignatures::parse(&decode_text(file), certificates)?;
         let content = if certificates.is_empty() {
-            RecordContent::None("no --certificate is given")
+            RecordContent::None("no --certificate was given")
         } else {
             RecordContent::Signatures(signatures)
         };
@@ -233,9 +233,9 @@ impl Record {
             return RecordResult { agrees: Some(false), meaning: "the file has changed", findings: vec![finding] };
         };
         let meaning = if matching.sha256.is_none() && matching.blake3.is_none() {
-            "same size; no digest recorded"
+            "same size, but no digest was recorded"
         } else {
-            "same digest, which excludes bit rot but not tampering"
+            "same digest, which rules out bit rot but not tampering"
         };
         RecordResult { agrees: Some(true), meaning, findings: Vec::new() }
     }
@@ -248,9 +248,9 @@ impl Record {
         let (agrees, meaning) = if signatures.iter().any(|(code, _)| code.severity == Severity::Error) {
             (Some(false), "invalid signature")
         } else if signatures.iter().any(|(code, _)| *code == &code::OPENPGP_SIGNATURE_GOOD) {
-            (Some(true), "valid signature, which excludes bit rot and tampering")
+            (Some(true), "valid signature, which rules out bit rot and tampering")
         } else {
-            (None, "no signature by a given certificate")
+            (None, "not signed with any of the given certificates")
         };
         RecordResult { agrees, meaning, findings }
     }
@@ -280,7 +280,7 @@ impl Record {
             .unwrap_or_else(|| {
                 format!("size is {bytes} bytes, but {with} records {}", recorded.bytes.unwrap_or_default())
             });
-        let hint = "; the record is older than the archive: if the backup was replaced, write the record again";
+        let hint = "; that file is older than the archive, so write it again if the backup was replaced";
         message + if self.is_older { hint } else { "" }
     }
 }

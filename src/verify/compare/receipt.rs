@@ -16,7 +16,7 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             Record { backup_time, ..Record::new(origin, digests(&receipt)) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {
-            Record::new(origin, RecordContent::None("it is not a receipt by veritar"))
+            Record::new(origin, RecordContent::None("it is not a veritar receipt"))
         }
         Err(error) => Record::unreadable(origin, format!("damaged receipt: {error}")),
     }
@@ -41,7 +41,7 @@ fn is_other_document(json: &[u8]) -> bool {
 
 fn digests(receipt: &Receipt) -> RecordContent {
     if receipt.archive.is_empty() {
-        return RecordContent::None("it is the receipt of a backup without an archive");
+        return RecordContent::None("it is the receipt of a backup that produced no archive");
     }
     // The error is the name of the algorithm whose digest is invalid.
     let digest = |name: &'static str| match receipt.digests.get(name) {

@@ -55,7 +55,7 @@ pub struct ArchiveRecord {
     /// Results of comparing the archive file with recorded digests and signatures.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub compared: Vec<Compared>,
-    /// Digest over the members' types, paths and contents. It does not depend on compression and encryption.
+    /// A digest of the members' types, paths and contents. It does not depend on compression and encryption.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content: Option<BTreeMap<String, String>>,
     /// The layers of the archive, outermost first: encryption, compression and the tar itself.
@@ -82,7 +82,7 @@ pub struct ArchiveRecord {
     pub rules: Vec<Rule>,
     /// The findings of the verification.
     pub findings: Vec<Finding>,
-    /// Says which of the product's data the archive contains.
+    /// The kinds of product data that the archive does or does not contain.
     pub coverage: Vec<Coverage>,
     /// When the archive was verified (RFC 3339). Only present if the result comes from an earlier run.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,12 +98,12 @@ pub struct ArchiveRecord {
     /// gpg is not enough.
     #[serde(skip)]
     pub opened_with: Option<SecretOptions>,
-    /// Whether the archive no longer exists. Such records show only how the backups developed.
+    /// Whether the archive no longer exists. Such an archive is only listed to show the history of the backups.
     #[serde(skip)]
     pub is_deleted: bool,
 }
 
-/// The command-line options that name the secret files in the directory of a restore.
+/// The command-line options that pass the files with passphrases and keys, which are in the restore directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SecretOptions {
     /// The options for `veritar cat`.
@@ -116,7 +116,7 @@ pub struct SecretOptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Unverified {
-    /// The process ended during every attempt to verify the archive.
+    /// Every attempt to verify the archive was aborted because the process ended.
     Failed,
     /// No run has verified the archive yet.
     Missing,
@@ -251,7 +251,7 @@ pub struct Finding {
     /// The layer whose input `offset` refers to, as an index into `layers`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layer: Option<u8>,
-    /// The rule that was broken.
+    /// The rule that was violated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
     /// The directory in the archive that the rule set checks as one backup. It is empty for the top level.
@@ -299,7 +299,7 @@ pub struct Coverage {
     /// The rule set of another backup that contains this data instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub covered_by: Option<String>,
-    /// A remark.
+    /// Additional information about this kind of data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
@@ -319,7 +319,7 @@ pub struct LastRehearsal {
 /// A summary of the receipt of a backup. It is available even if the archive cannot be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReceiptSummary {
-    /// The product, as `veritar backup` calls it.
+    /// The name of the product in `veritar backup`.
     pub product: String,
     /// The series that the backup belongs to.
     pub series: String,

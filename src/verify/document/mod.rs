@@ -107,13 +107,13 @@ struct AnyDocument {
 /// Returns a message if `json` is none of these documents.
 pub fn reported_archives(json: &[u8]) -> Result<Vec<ArchiveRecord>, String> {
     let document: AnyDocument = parse_json(json).map_err(|error| match error.classify() {
-        serde_json::error::Category::Data => format!("not a receipt or report by veritar: {error}"),
+        serde_json::error::Category::Data => format!("not a veritar receipt or report: {error}"),
         _ => format!("invalid JSON: {error}"),
     })?;
     let archives = document.report.and_then(|report| report.archives).or(document.archives);
     match archives {
         Some(archives) if document.tool.is_this() => Ok(archives),
-        _ => Err("not a receipt or report by veritar".to_owned()),
+        _ => Err("not a veritar receipt or report".to_owned()),
     }
 }
 

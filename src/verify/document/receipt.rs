@@ -13,7 +13,8 @@ use veritar_core::code::Severity;
 
 use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
 
-/// The receipt of a backup: the commands that ran, the result and the verifier's report. Times are RFC 3339.
+/// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
+/// format.
 ///
 /// A receipt contains no secrets. Text from other programs is escaped.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -62,7 +63,7 @@ pub struct Receipt {
     /// Size of the archive's content before compression, if the archive passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_bytes: Option<u64>,
-    /// The content sizes of the good backups before this one, the oldest first. They are repeated here because
+    /// The content sizes of the good backups before this one, oldest first. They are repeated here because
     /// retention deletes the receipts of those backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_content_bytes: Vec<u64>,
@@ -86,7 +87,7 @@ pub struct Receipt {
     /// The PAR2 files of the archive, if any were requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redundancy: Option<Redundancy>,
-    /// The bytes that were verified.
+    /// Which data was verified: the archive file, or its content before compression and encryption.
     #[serde(default, deserialize_with = "if_known")]
     pub verified: Option<VerifiedBytes>,
     /// Whether the archive was read back from the disk before it was published.
@@ -98,7 +99,7 @@ pub struct Receipt {
     /// The commands that ran.
     #[serde(default)]
     pub ran: Vec<CommandInfo>,
-    /// Warnings.
+    /// The warnings of the run.
     #[serde(default)]
     pub warnings: Vec<String>,
     /// The warnings that the last good backup of the series did not have, including those of the verification. Someone
@@ -129,7 +130,7 @@ pub struct Machine {
     /// identifier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<u64>,
-    /// The names that the host had before, the oldest first.
+    /// The names that the host had before, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_hosts: Vec<String>,
     /// The last boot of the machine. If two hosts were running at the same time, one cannot be the other under a new
@@ -187,7 +188,7 @@ pub struct Redundancy {
     pub block_bytes: u64,
     /// The number of blocks in the archive.
     pub blocks: usize,
-    /// How many damaged blocks can be replaced.
+    /// The number of damaged blocks that can be repaired.
     pub recovery_blocks: usize,
     /// The names of the PAR2 files.
     pub files: Vec<String>,
@@ -200,15 +201,15 @@ pub struct EncodingInfo {
     pub compression: Cow<'static, str>,
     /// `none`, or the format of the encryption.
     pub encryption: Cow<'static, str>,
-    /// Number of passphrases; each can decrypt the archive.
+    /// The number of passphrases. Each of them can decrypt the archive.
     #[serde(default)]
     pub passphrases: usize,
-    /// Certificate files; the owner of each can decrypt the archive.
+    /// The certificate files of the recipients. Each recipient can decrypt the archive.
     #[serde(default)]
     pub certificates: Vec<String>,
 }
 
-/// The bytes that were verified.
+/// Which data was verified: the archive file, or its content before compression and encryption.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum VerifiedBytes {

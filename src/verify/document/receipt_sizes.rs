@@ -46,7 +46,8 @@ impl Receipt {
         self.content_bytes = Some(bytes);
         if let Some(usual) = self.usual_size_if_shrunk() {
             self.add_warning(format!(
-                "the data shrank: {} instead of {} as usual; check whether something is missing, while older archives still have it",
+                "the data shrank to {} from the usual {}; check whether something is missing while older archives \
+                 still contain it",
                 human_bytes(bytes),
                 human_bytes(usual)
             ));

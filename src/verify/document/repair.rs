@@ -46,9 +46,9 @@ pub struct RepairReport {
 pub enum RepairStatus {
     /// No damage was found, and nothing was written.
     Intact,
-    /// The new file is proved to hold every member.
+    /// The new file is proved to contain every member.
     Repaired,
-    /// Nothing is known to be lost, but there is no proof.
+    /// No data is known to be lost, but there is no proof that the new file is complete.
     ProbablyRepaired,
     /// Members are unproved, damaged or missing.
     Salvaged,
@@ -60,13 +60,13 @@ pub enum RepairStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RepairMethod {
-    /// Damaged blocks were computed from PAR2 files.
+    /// Damaged blocks were rebuilt from PAR2 files.
     Par2,
     /// The start of an encrypted archive was restored from its receipt.
     Receipt,
     /// Text around the data was removed, or a conversion was undone.
     Undo,
-    /// One bit was flipped back.
+    /// A single flipped bit was corrected.
     FlippedBit,
     /// The members that could be read were written to a new archive.
     NewArchive,

@@ -230,7 +230,7 @@ fn read_sets(archive: &ArchivePath, group: &Group, identity: &Identity<'_>) -> R
         match packets.assemble(max_block_bytes) {
             Ok(set) => match found_set(set, group, identity) {
                 Some(found) => sets.push(found),
-                None => reason = format!("it covers no file with the name {}", escaped_short(name)),
+                None => reason = format!("it does not cover a file named {}", escaped_short(name)),
             },
             Err(problem) => reason = problem,
         }

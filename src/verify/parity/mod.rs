@@ -63,7 +63,7 @@ pub enum ParityError {
         error: io::Error,
     },
     /// The repaired archive could not be written or read back.
-    #[error("failed to write the mended archive: {0}")]
+    #[error("failed to write the repaired archive: {0}")]
     Write(io::Error),
     /// The PAR2 files are too damaged, are invalid, or cover a different file.
     #[error("{} cannot be used: {reason}; look for another copy of the PAR2 files", escaped_message(.file))]
@@ -75,7 +75,8 @@ pub enum ParityError {
     },
     /// The PAR2 files describe a file that is far larger than the archive and the recovery blocks together.
     #[error(
-        "the PAR2 files describe a file of {bytes} bytes, far more than there is data for (--limit par2-growth-bytes={limit})"
+        "the PAR2 files describe a file of {bytes} bytes, which is far more than the available data (--limit \
+         par2-growth-bytes={limit})"
     )]
     TooLarge {
         /// The size of that file.
@@ -84,7 +85,7 @@ pub enum ParityError {
         limit: u64,
     },
     /// More blocks are damaged than can be replaced.
-    #[error("the PAR2 files do not suffice: {0}")]
+    #[error("the PAR2 files are not sufficient: {0}")]
     NotEnough(ParityAssessment),
 }
 

@@ -94,7 +94,7 @@ impl<'a, W: Read + Write + Seek> Repairer<'a, W> {
         }
 
         if self.md5().map_err(ParityError::Write)? != found.archive().md5 {
-            return Err(self.unusable("the mended archive does not have the MD5 that it states".to_owned()));
+            return Err(self.unusable("the repaired archive does not match the MD5 in the PAR2 files".to_owned()));
         }
         Ok(())
     }

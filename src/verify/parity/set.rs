@@ -171,7 +171,7 @@ impl SetPackets {
         let mut files = Vec::new();
         let mut total = 0_u64;
         for id in ids {
-            let description = self.descriptions.get(&id).ok_or("no description of one of the files is intact")?;
+            let description = self.descriptions.get(&id).ok_or("one of the files has no intact description")?;
             let FileDescription { name, bytes, head_md5 } = FileDescription::parse(description);
             let count = bytes.div_ceil(block_bytes);
             total = total.saturating_add(count);

@@ -28,7 +28,7 @@ pub(super) struct Solution {
 pub(super) fn solve(field: &Gf16, bases: &[u16], available: impl Iterator<Item = u32>) -> Result<Solution, String> {
     let count = bases.len();
     if count > MAX_LOST_BLOCKS {
-        return Err(format!("veritar replaces at most {MAX_LOST_BLOCKS} blocks, and `par2 repair` more"));
+        return Err(format!("veritar can rebuild at most {MAX_LOST_BLOCKS} blocks; `par2 repair` can rebuild more"));
     }
 
     let word = |row: &[u8], column: usize| u16::from_le_bytes([row[2 * column], row[2 * column + 1]]);
@@ -66,7 +66,7 @@ pub(super) fn solve(field: &Gf16, bases: &[u16], available: impl Iterator<Item =
     }
 
     if rows.len() < count {
-        return Err(format!("only {} of the recovery blocks are independent, and {count} are needed", rows.len()));
+        return Err(format!("only {} of the recovery blocks are independent, but {count} are needed", rows.len()));
     }
     rows.sort_unstable_by_key(|(pivot, _)| *pivot);
     let factors = rows.into_iter().map(|(_, row)| (count..2 * count).map(|column| word(&row, column)).collect());

@@ -278,7 +278,9 @@ impl StripeEncoder {
     fn finish(self) -> io::Result<Vec<Vec<u8>>> {
         let stripe: Vec<Vec<u8>> = self.encoder.finish().0.into_iter().map(|block| block.data).collect();
         if !stripe.last().is_some_and(|block| block.starts_with(&self.expected)) {
-            return Err(io::Error::other("the recovery data is wrong on this processor; please report this"));
+            return Err(io::Error::other(
+                "the recovery data was computed incorrectly on this processor; please report this",
+            ));
         }
         Ok(stripe)
     }

@@ -267,8 +267,8 @@ impl<F: NewFile> RepairJob<'_, F> {
                     return Err(error);
                 }
                 let Ok(copy) = readable_sectors(archive) else { return Err(error) };
-                let note = "parts of the file could not be read from the disk, and were taken for zeros; ddrescue may \
-                            get more";
+                let note = "parts of the file could not be read from the disk and were treated as zeros; `ddrescue` \
+                    may recover more";
                 self.notes.push(note.to_owned());
                 copy
             }

@@ -84,7 +84,7 @@ impl<F: NewFile> RepairJob<'_, F> {
             }
             restored.write_all(&rest)?;
             self.file = restored.into_bytes()?;
-            let note = "the start of the archive, which holds its key, is damaged; that in the receipt was used";
+            let note = "the start of the archive, which holds its key, is damaged, so the copy in the receipt was used";
             self.notes.push(note.to_owned());
         }
         Ok(None)
@@ -176,8 +176,9 @@ impl<F: NewFile> RepairJob<'_, F> {
             FlippedBit::Found(bit, evidence) => (bit, evidence),
             FlippedBit::NotFound => return Ok(None),
             FlippedBit::Undecided => {
-                let note = "the damage may be one flipped bit, but in a file of this size only a digest tells which; if \
-                            the SHA-256 of the archive was recorded anywhere, give it with --digest sha256:HEX";
+                let note = "the damage may be a single flipped bit, but in a file of this size it can only be \
+                    located with a digest; if the SHA-256 of the archive was recorded anywhere, give it with \
+                    --digest sha256:HEX";
                 self.notes.push(note.to_owned());
                 return Ok(None);
             }

@@ -50,7 +50,7 @@ impl ParityRepair<'_> {
         let restored = out.content().and_then(|mut source| whole_content(&mut *source)).map_err(ParityError::Write)?;
         let digest = DigestMatch::of(&*restored, self.records);
         if digest == DigestMatch::Different {
-            return Ok(ParityResult::Stale("they are for a file with another digest".to_owned()));
+            return Ok(ParityResult::Stale("they describe a file with a different digest".to_owned()));
         }
 
         let check = VersionCheck {
@@ -108,7 +108,7 @@ impl<F: NewFile> RepairJob<'_, F> {
             check.is_verified() && check.damage.is_empty() && check.unexplained_bytes().next().is_none();
         if passes_own_checks || DigestMatch::of(&*self.file, records) == DigestMatch::Same {
             if !parity.assess(&self.file)?.is_intact {
-                let evidence = if passes_own_checks { "passes its own checks" } else { "has its recorded digest" };
+                let evidence = if passes_own_checks { "passes its own checks" } else { "matches its recorded digest" };
                 self.add_stale_note(&format!("the archive differs from them, but {evidence}"));
             }
             return Ok(None);

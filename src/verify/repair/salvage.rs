@@ -42,7 +42,7 @@ impl<F: NewFile> RepairJob<'_, F> {
             }
         }
 
-        (self.request.progress)("reading on after the damage");
+        (self.request.progress)("reading past the damage");
         let options = ReadOptions { salvage: true, ..self.request.options.clone() };
         let reader = ArchiveReader::open(self.archive(&options), &options, self.secrets)?;
         let has_known_content = reader.is_open();
@@ -158,8 +158,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         let compression = archive.layers.last().map(|layer| layer.format).filter(|format| *format != Format::OpenPgp);
         if let (Some(Recovered::Gap), Some(format)) = (members.first(), compression) {
             self.notes.push(format!(
-                "the start is lost, and these members were found in {format} data; if the archive had another format, \
-                 they are those of an archive that was stored in it"
+                "the start of the archive is lost, and these members were found in {format} data; if the archive had \
+                 a different format, they belong to an archive that was stored inside it"
             ));
         }
         // Writing can add gaps that the assessment does not know of, for members that a tar cannot represent.
@@ -181,7 +181,7 @@ impl<F: NewFile> RepairJob<'_, F> {
             };
             let key = message_key(&old, &mut context)?;
             let key =
-                key.ok_or_else(|| io::Error::other("the key of the archive cannot be used to encrypt it again"))?;
+                key.ok_or_else(|| io::Error::other("the archive's key cannot be used to encrypt the new archive"))?;
             // gpg compresses inside the message. The old message is assumed to have been compressed if its size is less
             // than 7/8 of the size of its content.
             let is_innermost = archive.layers[depth..].iter().all(|layer| layer.format == Format::OpenPgp);

@@ -100,7 +100,9 @@ impl VersionCheck<'_> {
         let has_trailer = !damaged.archive.layers.is_empty() && !damaged.assessment.has_gap_at_end;
         let has_other_trailer = || has_trailer && self.has_other_checksum();
         if matches!(by_members, Version::Same) && has_other_trailer() {
-            return Version::Unknown("the archive ends with another checksum than the file that they describe".into());
+            return Version::Unknown(
+                "the archive ends with a different checksum than the file that they describe".into(),
+            );
         }
         by_members
     }
@@ -114,7 +116,7 @@ impl VersionCheck<'_> {
             Version::Same
         } else if self.damaged.len() != self.restored.len() {
             Version::Unknown(
-                "the archive has another size, and no headers that show whether it was written again".into(),
+                "the archive has a different size, and has no headers that show whether it was rewritten".into(),
             )
         } else if self.modified_after > TIME_RESOLUTION {
             modified_later()
@@ -154,7 +156,7 @@ impl VersionCheck<'_> {
         // message, and a difference at the very start is just damage.
         let first_message_bytes = if self.has_intact_block { MESSAGE_START_BYTES } else { 0 };
         match new_starts.find(|start| *start >= first_message_bytes) {
-            Some(start) => Version::Other(format!("the archive has another encrypted message at byte {start}")),
+            Some(start) => Version::Other(format!("the archive has a different encrypted message at byte {start}")),
             None => self.by_shared_bytes(),
         }
     }
@@ -174,7 +176,7 @@ impl VersionCheck<'_> {
                     let are_headers_unique = known.len() == restored.assessment.members.len();
                     let is_comparison_reliable = are_headers_unique && member.condition == Condition::Proved;
                     if differs && is_comparison_reliable {
-                        return new_member(member, "another version of");
+                        return new_member(member, "a different version of");
                     }
                 }
                 // An unknown header only counts if the layers show no sign of damage in it.
@@ -195,7 +197,7 @@ impl VersionCheck<'_> {
         // A cpio header has no checksum, so a header that looks new may just be a damaged old one. It only proves
         // another version if it lies beyond the end of the restored file.
         let is_appended = member.facts.start >= to_u64(restored.archive.content.bytes.len());
-        match new_member(member, "a member that they lack,") {
+        match new_member(member, "a member that they do not cover,") {
             Version::Other(reason) if damaged.assessment.format == Some(Format::Cpio) && !is_appended => {
                 Version::Unknown(reason)
             }
@@ -208,7 +210,7 @@ impl VersionCheck<'_> {
         if self.has_intact_block || is_mostly_same(self.damaged, self.restored, usize::MAX) {
             return Version::Same;
         }
-        Version::Unknown("the archive has no block of the file that they describe".to_owned())
+        Version::Unknown("the archive shares no block with the file that they describe".to_owned())
     }
 }
 
