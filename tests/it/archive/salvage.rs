@@ -55,7 +55,8 @@ fn most_members_survive_damage_and_nothing_wrong_is_called_proved() {
     let (tar, digests) = archive();
     std::fs::write(at("tar"), &tar).unwrap();
     std::fs::write(at("passphrase"), "twelve or more").unwrap();
-    let gpg = "gpg --batch --quiet --homedir . --pinentry-mode loopback --passphrase-file passphrase --symmetric";
+    let gpg =
+        "gpg --batch --quiet --homedir . --pinentry-mode loopback --passphrase-file passphrase --s2k-count 65536 -c";
     let cases = CASES.into_iter().filter(|case| program(test, case.program));
     for (index, Case { command, lost, .. }) in cases.enumerate() {
         let script = format!("chmod 700 .; chmod 600 passphrase; {} < tar > whole", command.replace("$GPG", gpg));

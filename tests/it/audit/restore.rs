@@ -77,7 +77,7 @@ pub fn workplace() -> tempfile::TempDir {
     folder
 }
 
-pub const GPG: &str = "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --symmetric";
+pub const GPG: &str = "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --s2k-count 65536 --symmetric";
 
 pub fn run(folder: &Path, pipeline: &str) {
     let output = paste(folder, &format!("set -o pipefail\n{pipeline}"));

@@ -20,7 +20,9 @@ pub const LOCK: &str = ".veritar.lock";
 
 /// Pseudo-random content, larger than a write buffer.
 pub fn content() -> Vec<u8> {
-    (0..700_001_u32).map(|n| n.wrapping_mul(2_654_435_761).to_be_bytes()[0]).collect()
+    static CONTENT: std::sync::LazyLock<Vec<u8>> =
+        std::sync::LazyLock::new(|| (0..700_001_u32).map(|n| n.wrapping_mul(2_654_435_761).to_be_bytes()[0]).collect());
+    CONTENT.clone()
 }
 
 /// A receipt with the required fields.

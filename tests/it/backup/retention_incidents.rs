@@ -1,5 +1,6 @@
 //! Incidents that must not cost a good backup, played with the real program on real files.
 
+use crate::support::by_tier;
 use crate::support::shell::Shell;
 
 /// `backup` writes the series `app` into `to`. `archives` lists the archives there, the oldest first.
@@ -156,7 +157,7 @@ fn entries_of_a_plan_that_share_a_series_keep_their_own_archives() {
 fn a_dry_run_announces_what_the_real_run_deletes() {
     let incidents =
         ["", "export PW=second", "data d 1k; backup --path d > /dev/null", "rot $(archives | tail -n 1) 12"];
-    for incident in incidents {
+    for incident in incidents.into_iter().step_by(by_tier(3, 1)) {
         let site = Site::new();
         let out = site.ok(&format!(
             "for night in 1 2 3; do backup --path d; done; {incident}
@@ -255,9 +256,9 @@ fn room_is_made_for_a_command_of_unknown_size() {
     let Some(site) = Site::with_namespaces("room_is_made_for_a_command_of_unknown_size") else { return };
     // With archives of 12 MiB, room is made before each run. Then the data grows: the size of the latest archive still
     // fits, so that one run fails, and makes room for the next.
-    for (backup, sizes, codes) in
-        [("plain", "12 12 12 12", "0 0 0 0 "), ("plain", "7 7 22 22", "0 0 4 0 "), ("backup", "7 7 22 22", "0 0 4 0 ")]
-    {
+    let cases =
+        [("plain", "12 12 12 12", "0 0 0 0 "), ("plain", "7 7 22 22", "0 0 4 0 "), ("backup", "7 7 22 22", "0 0 4 0 ")];
+    for (backup, sizes, codes) in cases.into_iter().take(by_tier(2, 3)) {
         let out = site.ok(&format!(
             "unshare -rm bash -c '
              mount -t tmpfs -o size=34m,mode=700 tmpfs to

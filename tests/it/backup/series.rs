@@ -12,8 +12,8 @@ use veritar_verify::document::{Boot, Machine, Receipt};
 use super::encrypt::{by_certificates, by_passphrase, new_certificate};
 use super::pipeline::{RULES, TestProduct, archive, context, options};
 use super::publish::names;
-use crate::support::by_tier;
 use crate::support::launch::run;
+use crate::support::{by_tier, is_nightly};
 
 const DAY: i64 = 86_400;
 
@@ -23,11 +23,18 @@ struct Host {
     machine: &'static str,
     name: &'static str,
     passphrase: &'static str,
+    is_encrypted: bool,
     /// Identifies its kernel, which has been running since before the first night.
     boot: Option<&'static str>,
 }
 
-const WEB: Host = Host { machine: "one", name: "web", passphrase: "right", boot: None };
+const WEB: Host = Host { machine: "one", name: "web", passphrase: "right", is_encrypted: true, boot: None };
+
+/// [`WEB`] for tests that are not about secrets. It only encrypts at night, because deriving keys takes most of the
+/// time of a backup.
+fn web() -> Host {
+    Host { is_encrypted: is_nightly(), ..WEB }
+}
 
 impl Host {
     /// The backup of a night, of which the last two stay.
@@ -42,6 +49,9 @@ impl Host {
     }
 
     fn encoding(&self) -> ArchiveEncoding {
+        if !self.is_encrypted {
+            return ArchiveEncoding::default();
+        }
         let mut encoding = by_passphrase(Compression::None, SeipdVersion::V2);
         encoding.encryption.as_mut().unwrap().passphrases = vec![Secret::new(self.passphrase.into())];
         encoding
@@ -81,9 +91,9 @@ fn set(names: &[&str]) -> BTreeSet<String> {
 fn machines_with_the_same_name_keep_their_own_archives() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let other = Host { machine: "two", ..WEB };
+    let other = Host { machine: "two", ..web() };
     for night in 1..=3 {
-        assert_eq!(WEB.back_up(folder, night).receipt.new_warnings.len(), usize::from(night == 2), "told once");
+        assert_eq!(web().back_up(folder, night).receipt.new_warnings.len(), usize::from(night == 2), "told once");
         let told = other.back_up(folder, night).receipt.new_warnings;
         assert_eq!(told.len(), usize::from(night == 1), "{told:?}");
         assert!(told.iter().all(|warning| warning.contains("another machine (web)")), "{told:?}");
@@ -109,7 +119,7 @@ fn the_first_machine_continues_receipts_without_one() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     for night in 1..=2 {
-        WEB.back_up(folder, night);
+        web().back_up(folder, night);
     }
     // As the first releases wrote them.
     for name in names(folder).iter().filter(|name| name.ends_with(".manifest.json")) {
@@ -119,10 +129,10 @@ fn the_first_machine_continues_receipts_without_one() {
         assert!(["machine", "secret"].iter().all(|field| fields.remove(*field).is_some()));
         std::fs::write(folder.join(name), receipt.to_string()).unwrap();
     }
-    assert_eq!(WEB.back_up(folder, 3).receipt.warnings, [""; 0]);
+    assert_eq!(web().back_up(folder, 3).receipt.warnings, [""; 0]);
     assert_eq!(archives(folder), set(&["one-web-2", "one-web-3"]));
     // They are no longer anyone else's.
-    Host { machine: "two", ..WEB }.back_up(folder, 4);
+    Host { machine: "two", ..web() }.back_up(folder, 4);
     assert_eq!(archives(folder), set(&["one-web-2", "one-web-3", "two-web-4"]));
 }
 
@@ -251,9 +261,9 @@ fn a_renamed_host_continues_its_series() {
     let folder = tempfile::tempdir().unwrap();
     let (path, folder) = (folder.path().to_str().unwrap(), folder.path());
     for night in 1..=2 {
-        WEB.back_up(folder, night);
+        web().back_up(folder, night);
     }
-    let renamed = Host { name: "shop", ..WEB };
+    let renamed = Host { name: "shop", ..web() };
     for night in 3..=5 {
         let receipt = renamed.back_up(folder, night).receipt;
         assert_eq!((receipt.family.as_str(), receipt.warnings.len()), ("product/web/srv/web", usize::from(night == 3)));

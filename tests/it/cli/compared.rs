@@ -87,7 +87,7 @@ fn a_changed_archive_fails() {
     let (sha256, size) = (digest(&folder.bytes), folder.bytes.len());
     let blake3 = blake3::hash(&folder.bytes).to_hex();
     let upper = sha256.to_uppercase();
-    for (name, content) in [
+    let sidecars = [
         ("backup.tar.manifest.json", receipt("backup.tar", size, &format!(r#""sha256":"{sha256}""#))),
         ("backup.tar.manifest.json", receipt("old-name.tar", size, &format!(r#""blake3":"{blake3}""#))),
         ("backup.tar.sha256", format!("{sha256}  backup.tar\n")),
@@ -95,7 +95,8 @@ fn a_changed_archive_fails() {
         ("backup.tar.sha256", sha256.clone()),
         ("SHA256SUMS", format!("{}  other.tar\r\n{upper} *./backup.tar\r\n", digest(b"x"))),
         ("SHA256SUMS", format!("SHA256 (other.tar) = {}\nSHA256 (backup.tar) = {sha256}\n", digest(b"x"))),
-    ] {
+    ];
+    for (index, (name, content)) in sidecars.into_iter().enumerate() {
         folder.write(name, &content);
         let hashes = [
             &[][..],
@@ -103,7 +104,8 @@ fn a_changed_archive_fails() {
             &["--archive-hash", "blake3", "--threads", "1"],
             &["--hash", "none"],
         ];
-        for options in hashes.into_iter().step_by(by_tier(2, 1)) {
+        // Every day, the sidecar files take turns with the options.
+        for options in hashes.into_iter().cycle().skip(index).take(by_tier(1, 4)) {
             let (code, report) = folder.verify(options);
             assert_eq!(code, 0, "{content}: {report}");
             let compared = &report["compared"][0];

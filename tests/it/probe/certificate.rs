@@ -115,6 +115,8 @@ fn facts_agree_with_openssl() {
     ]
     .into_iter()
     .step_by(by_tier(3, 1))
+    // Generating a key of 4,096 bits takes seconds.
+    .filter(|(kind, ..)| crate::support::is_nightly() || *kind != "rsa512")
     {
         let extensions = format!("{names}basicConstraints=CA:FALSE\n");
         let subject = "/C=DE/O=Example~\u{e4}\u{f6}/CN=host.example.org";

@@ -377,7 +377,8 @@ fn facts_match_etcdctl() {
             broken[page * PAGE + byte] ^= 1;
             !result.faults().is_empty()
         });
-        by_page += usize::from(found.count() > 0);
+        // Every day, the first change that is found is enough for a page.
+        by_page += usize::from(found.take(by_tier(1, 8)).count() > 0);
         broken[page * PAGE + 2000] ^= 1;
         assert!(!has_valid_digest(&broken, &probe_once(&broken)), "page {page}");
         broken[page * PAGE + 2000] ^= 1;

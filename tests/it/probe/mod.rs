@@ -42,6 +42,8 @@ mod text;
 use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
+use crate::support::by_tier;
+
 /// Runs the probe `name` on `content`, whole and cut into pieces, which must give the same result.
 pub fn run_probe(
     name: &str,
@@ -60,7 +62,9 @@ pub fn run_probe(
         probe.finish()
     };
     let whole = run(content.len().max(1));
-    for size in [1, 7, 512, 4095] {
+    // Tiny pieces of large content take long, so they are only tried at night.
+    let is_quick = |size: &usize| content.len() / size <= by_tier(100_000, usize::MAX);
+    for size in [1, 7, 512, 4095].into_iter().filter(is_quick) {
         let pieces = run(size);
         assert_eq!(pieces.faults(), whole.faults(), "{name} on {path} in pieces of {size}");
         assert_eq!(pieces.facts(), whole.facts(), "{name} on {path} in pieces of {size}");

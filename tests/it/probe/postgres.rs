@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use veritar_core::code::Severity;
-use veritar_verify::{Archive, Outcome, Verdict, verify};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, Verdict, verify};
 
 use crate::support::archives::tar_of;
 use crate::support::findings::warnings_and_errors;
 use crate::support::launch::veritar;
 use crate::support::members::{add, put, rename, without};
-use crate::support::{by_tier, options, program, secrets, verify_source, whole};
+use crate::support::{by_tier, is_nightly, options, program, secrets, verify_source, whole};
 use veritar_testkit::gzip;
 use veritar_testkit::products::{Member, databases, pack};
 
@@ -81,7 +81,13 @@ impl Server {
 
     /// Verifies an archive, with the manifest beside it.
     fn verify(&self, name: &str) -> Outcome {
-        verify(Archive::at(&self.path(name)), &options(2), &mut secrets()).unwrap()
+        let mut options = options(2);
+        if !is_nightly() {
+            // These archives have tens of megabytes, and no test looks at their digests.
+            options.read.hashes = HashAlgorithms::NONE;
+            options.read.archive_hashes = HashAlgorithms::NONE;
+        }
+        verify(Archive::at(&self.path(name)), &options, &mut secrets()).unwrap()
     }
 }
 
@@ -186,7 +192,7 @@ fn damage_wal(server: &Server) {
     // A header of a page, a header that two segments share, and content.
     let archive = server.path("tar/pg_wal.tar");
     let mut failed = 0;
-    for step in 0..24 {
+    for step in (0..24).step_by(by_tier(4, 1)) {
         let any = number(start) + (number(end) - number(start)) / 24 * step;
         let at = if step % 3 == 0 { any / 8_192 * 8_192 + step % 24 } else { any };
         let name = format!("00000001{:08X}{:08X}", 0, at >> 20);
@@ -203,7 +209,7 @@ fn damage_wal(server: &Server) {
         flip(&archive, offset(&archive, &name) + at_segment);
         flip(&server.path("extracted/pg_wal").join(&name), at_segment);
     }
-    assert!(failed > 12, "only {failed} changes are damage");
+    assert!(failed > by_tier(2, 12), "only {failed} changes are damage");
 }
 
 #[test]
@@ -240,16 +246,15 @@ fn parts_and_checksums_must_be_there() {
 #[test]
 fn the_folder_of_a_stopped_server_is_a_backup() {
     let Some(server) = Server::start("the_folder_of_a_stopped_server_is_a_backup") else { return };
+    let relations = ["one", "pg_catalog.pg_depend_reference_index", "pg_catalog.pg_sequence"].map(|relation| {
+        let path = server.try_shell(&format!("psql -qAt -c \"select pg_relation_filepath('{relation}')\"")).stdout;
+        (relation, String::from_utf8(path).unwrap())
+    });
     server.shell("psql -q -c 'drop table two' -c 'drop tablespace space' -c vacuum; tar cf running.tar data; pg_ctl -D data -w stop > log; tar cf stopped.tar data");
     assert_eq!(problems(&server.verify("stopped.tar")), [""; 0]);
     assert!(problems(&server.verify("running.tar")).contains(&"rule/missing"));
     // Each table and each index has a file.
-    let relations = ["one", "pg_catalog.pg_depend_reference_index", "pg_catalog.pg_sequence"];
-    for relation in relations.into_iter().take(by_tier(2, 3)) {
-        server.shell("pg_ctl -D data -l log -w -o \"-k $PWD -c listen_addresses=\" start > log");
-        let path = server.try_shell(&format!("psql -qAt -c \"select pg_relation_filepath('{relation}')\"")).stdout;
-        server.shell("pg_ctl -D data -w stop > log");
-        let path = String::from_utf8(path).unwrap();
+    for (relation, path) in relations.into_iter().take(by_tier(2, 3)) {
         server.shell(&format!("tar cf less.tar --exclude=data/{} data", path.trim_end()));
         let outcome = server.verify("less.tar");
         assert_eq!(problems(&outcome), ["postgres/missing-folder"], "{relation}");
@@ -410,7 +415,7 @@ fn useless_dumps_are_pointed_out() {
              -c 'create schema \"Old one\"' -c 'create table \"Old one\".customers as select 1 as number'
          createdb unfilled; psql -q unfilled -c 'create table one (number int)' -c 'create table two (text text)'",
     );
-    for (options, expected) in [
+    let cases = [
         ("early", "dump/no-table"),
         ("--schema-only", "dump/no-rows"),
         ("unfilled", "dump/no-rows"),
@@ -420,8 +425,11 @@ fn useless_dumps_are_pointed_out() {
         ("--table crm.customers --data-only", ""),
         ("--schema crm", ""),
         ("", ""),
-    ] {
-        for format in ["plain", "custom", "tar", "directory"] {
+    ];
+    for (index, (options, expected)) in cases.into_iter().enumerate() {
+        // Every day, each case is dumped as SQL and in one of the three archive formats.
+        let archive_formats = ["custom", "tar", "directory"].into_iter().cycle().skip(index).take(by_tier(1, 3));
+        for format in std::iter::once("plain").chain(archive_formats) {
             server.shell(&match format {
                 "directory" => {
                     format!("rm -rf folder; pg_dump --format directory --file folder {options}; tar cf dump folder")

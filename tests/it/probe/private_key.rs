@@ -7,6 +7,7 @@ use super::openssl::{Openssl, bit_flips, certificate, chain, decode_pem, fact, f
 use super::{codes, run_probe};
 use crate::support::digest::sha256;
 use crate::support::findings::has_warning;
+use crate::support::is_nightly;
 
 /// Name, options of `openssl genpkey`, expected algorithm, and whether it is supported.
 const ALGORITHMS: &[(&str, &str, &str, bool)] = &[
@@ -33,7 +34,10 @@ type Case = (&'static str, Vec<u8>, &'static [&'static str], Option<u64>);
 #[test]
 fn facts_agree_with_openssl() {
     let Some(openssl) = Openssl::new("facts_agree_with_openssl") else { return };
-    for (name, options, algorithm, is_supported) in ALGORITHMS {
+    // These differ from another algorithm of the list only in their size.
+    let is_nightly_only = |name: &str| ["rsa4096", "p224", "bp512"].contains(&name);
+    let algorithms = ALGORITHMS.iter().filter(|(name, ..)| is_nightly() || !is_nightly_only(name));
+    for (name, options, algorithm, is_supported) in algorithms {
         openssl.run(&format!("genpkey {options} -out {name}.pem"));
         let public = sha256(&openssl.run(&format!("pkey -in {name}.pem -pubout -outform DER")));
         let text = String::from_utf8(openssl.run(&format!("pkey -in {name}.pem -noout -text"))).unwrap();

@@ -21,7 +21,7 @@ use veritar_verify::{Archive, HashAlgorithms, Outcome};
 use super::{codes, run_probe};
 use crate::support::digest::sha256;
 use crate::support::findings::warnings_and_errors;
-use crate::support::{corpus, options, program, secrets, whole};
+use crate::support::{by_tier, corpus, options, program, secrets, whole};
 use veritar_testkit::gzip;
 use veritar_testkit::products::{images, pack};
 
@@ -310,7 +310,8 @@ fn storage_in_the_corpus_is_valid() {
 /// Blobs wait for their digests, and links do not.
 #[test]
 fn problems_are_in_the_order_of_the_archive() {
-    let members = images::many(200).into_iter().enumerate().filter(|(index, _)| index % 7 != 0);
+    let count = by_tier(60, 200);
+    let members = images::many(count).into_iter().enumerate().filter(|(index, _)| index % 7 != 0);
     let archive = pack(&members.map(|(_, member)| member).collect::<Vec<_>>());
     let findings = |threads, hashes| {
         let mut options = options(threads);
@@ -319,7 +320,7 @@ fn problems_are_in_the_order_of_the_archive() {
         veritar_verify::verify(archive, &options, &mut secrets()).unwrap().findings
     };
     let expected = findings(1, HashAlgorithms::SHA256);
-    assert!(expected.len() > 200);
+    assert!(expected.len() > by_tier(60, 200));
     for hashes in [HashAlgorithms::NONE, HashAlgorithms::SHA256] {
         assert_eq!(findings(4, hashes), expected);
     }
@@ -641,7 +642,9 @@ fn only_possible_manifests_are_buffered() {
     assert_eq!(references(format!("{manifest}{spaces}").as_bytes()), 1);
     assert_eq!(references(format!("{spaces}{manifest}").as_bytes()), 1);
     let longer = format!("{spaces} {manifest}");
-    assert_eq!((codes(&blob_of(longer.as_bytes())), references(longer.as_bytes())), (Vec::new(), 0));
+    let result = blob_of(longer.as_bytes());
+    assert_eq!(codes(&result), [""; 0]);
+    assert!(!result.evidence.iter().any(|one| matches!(one, Evidence::Reference(_))));
     let mut limits = Limits::default();
     limits.set("probe-bytes", 20).unwrap();
     let of = |content: &[u8]| {

@@ -109,9 +109,10 @@ fn outcomes_match_the_expectations() {
 
 /// Compares the outcome of every archive, read whole on one thread, with those of other chunk sizes and numbers of
 /// threads. Every other archive swaps the numbers of threads, so that the corpus covers all combinations. `part` of
-/// four tests runs in parallel.
+/// four tests runs in parallel. The everyday run takes every third archive.
 fn outcome_is_independent_of_chunk_sizes_and_threads(part: usize) {
-    for (index, (name, path)) in archives().into_iter().enumerate().filter(|(index, _)| index % 4 == part) {
+    let sample = archives().into_iter().enumerate().step_by(by_tier(3, 1));
+    for (index, (name, path)) in sample.filter(|(index, _)| index % 4 == part) {
         let bytes = std::fs::read(&path).unwrap();
         let expected = verify_source(&name, whole(&bytes), 1);
         let [few, many] = if index / 4 % 2 == 0 { [1, 3] } else { [3, 1] };

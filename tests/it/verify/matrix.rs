@@ -406,7 +406,11 @@ fn cells(folder: &Path) -> Vec<Cell> {
         goods.insert(wrapper.column, verify_file(&path, 1));
         // This also starts gpg's agent, before several threads would.
         assert!(!unwrap(wrapper, &home, &path).0, "{} cannot read the undamaged backup", wrapper.read[0]);
-        add(WRAPPED, Some(wrapper), damage::wrapped(wrapper.column, &bytes, wrapper.marks));
+        let damages = damage::wrapped(wrapper.column, &bytes, wrapper.marks).into_iter().enumerate();
+        // Every day, each wrapper gets a quarter of the rows, and the next wrapper gets the next quarter.
+        let is_sampled = |row: usize| (row + goods.len()).is_multiple_of(by_tier(4, 1));
+        let chosen = damages.filter(|(row, damaged)| is_sampled(*row) || is_listed(damaged));
+        add(WRAPPED, Some(wrapper), chosen.map(|(_, damaged)| damaged).collect());
     }
     for (column, good) in &goods {
         assert_eq!((good.verdict, good.content), (Verdict::Pass, goods[""].content), "the undamaged backup, {column}");
@@ -438,6 +442,13 @@ fn cells(folder: &Path) -> Vec<Cell> {
         }
     }
     cells
+}
+
+/// Whether `UNREPORTED` or `EXIT_CODES` has an expectation for this damage.
+fn is_listed(damaged: &Damaged) -> bool {
+    let (row, column) = (damaged.row.as_str(), damaged.column.as_str());
+    UNREPORTED.iter().any(|entry| entry.rows.contains(&row) && entry.columns.contains(&column))
+        || EXIT_CODES.iter().any(|entry| (entry.0, entry.1) == (row, column))
 }
 
 /// The file for Python: for OpenPGP, the output of gpg.

@@ -153,8 +153,12 @@ fn check(name: &str, intact: &[u8], mishaps: &[Mishap], random: &mut Random) {
 fn every_kind_of_file_has_the_same_verdict_in_every_position() {
     let mut random = Random::new(54);
     for _ in 0..by_tier(1, 20) {
-        for (name, intact) in files() {
-            check(&name, &intact, &Mishap::ALL, &mut random);
+        for (index, (name, intact)) in files().into_iter().enumerate() {
+            // Every day, the three forms of a kind of content share the mishaps. The offset moves on with each kind,
+            // so that each form also meets every mishap.
+            let offset = (index + index / 3) % by_tier(3, 1);
+            let mishaps: Vec<Mishap> = Mishap::ALL.into_iter().skip(offset).step_by(by_tier(3, 1)).collect();
+            check(&name, &intact, &mishaps, &mut random);
         }
     }
 }
@@ -163,7 +167,7 @@ fn every_kind_of_file_has_the_same_verdict_in_every_position() {
 fn every_product_has_the_same_verdict_in_every_position() {
     let mut random = Random::new(55);
     // The directory of a worker is never a backup.
-    for (set, good) in GOOD.iter().filter(|(set, _)| *set != "swarm-worker") {
+    for (set, good) in GOOD.iter().filter(|(set, _)| *set != "swarm-worker").step_by(by_tier(4, 1)) {
         let mishaps = by_tier(&[Mishap::None, Mishap::Truncated][..], &Mishap::ALL);
         check(&format!("of-{set}.tar"), &pack(&good()), mishaps, &mut random);
     }

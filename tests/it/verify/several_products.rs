@@ -71,7 +71,7 @@ fn two_backups_get_the_worse_of_their_verdicts() {
         add(&mut members, "v/b/notes.txt", b"bread");
         verify(&members).verdict == Verdict::Pass
     };
-    for one in at_top.iter().filter(allows_other_members) {
+    for one in at_top.iter().step_by(by_tier(4, 1)).filter(allows_other_members) {
         // A second directory of the same product inside the first one is a copy, which does not decide the verdict.
         let partners: Vec<&Backup> = in_volume.iter().filter(|other| other.product() != one.product()).collect();
         let start = random.below(partners.len());

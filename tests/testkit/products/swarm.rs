@@ -1,6 +1,7 @@
 //! Swarm directories, derived from those in `corpus/kept`, which dockerd 20.10.24 wrote.
 
 use std::io::Read;
+use std::sync::LazyLock;
 
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 
@@ -8,7 +9,7 @@ use super::Member;
 use crate::used_bytes;
 
 /// The members of an archive in `corpus/kept`, moved to `swarm/`. Most of the zeros after the last log record are
-/// removed: etcd never reads them.
+/// removed: etcd never reads them. Skipping them still decompresses 64 MB, so callers keep the result.
 fn kept(name: &str) -> Vec<Member> {
     let packed = crate::cases::kept(name);
     let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(&packed[..]));
@@ -35,12 +36,14 @@ fn kept(name: &str) -> Vec<Member> {
 
 /// A manager without autolock.
 pub fn manager() -> Vec<Member> {
-    kept("swarm-20.10.24.tgz")
+    static MEMBERS: LazyLock<Vec<Member>> = LazyLock::new(|| kept("swarm-20.10.24.tgz"));
+    MEMBERS.clone()
 }
 
 /// A manager with autolock, which encrypts its keys.
 pub fn locked() -> Vec<Member> {
-    kept("swarm-20.10.24-autolock.tgz")
+    static MEMBERS: LazyLock<Vec<Member>> = LazyLock::new(|| kept("swarm-20.10.24-autolock.tgz"));
+    MEMBERS.clone()
 }
 
 /// A manager of an old engine without encrypted logs: other folder names, and no log key in the key file.

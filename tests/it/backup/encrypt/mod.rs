@@ -110,7 +110,9 @@ fn encoded_archives_are_decoded() {
     let sizes = [(0, 1), (1, 1), (5_000, 7), (700_000, 512), (4_500_000, 262_144), (9_500_000, 9_500_000)];
     for (size, cut) in sizes.into_iter().take(by_tier(5, 6)) {
         let content = noise(size);
-        for compression in COMPRESSIONS {
+        // Every day, the size that needs several parts is only tried without compression.
+        let compressions = if size > 4 << 20 { by_tier(&COMPRESSIONS[..1], &COMPRESSIONS) } else { &COMPRESSIONS };
+        for &compression in compressions {
             let mut encodings = vec![by_certificates(compression, SeipdVersion::V1, vec![public.clone()])];
             encodings.push(by_certificates(compression, SeipdVersion::V2, vec![public.clone()]));
             if compression != Compression::None {

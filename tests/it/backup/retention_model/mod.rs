@@ -34,7 +34,7 @@ fn first_seed() -> u64 {
 
 #[test]
 fn no_archive_is_deleted_without_an_intact_survivor() {
-    let (first, count) = (first_seed(), by_tier(4_000, 100_000));
+    let (first, count) = (first_seed(), by_tier(600, 100_000));
     let mut deletions = 0;
     for seed in first..first + count {
         deletions += play(seed, Blindness::None).unwrap_or_else(|violation| panic!("{violation}"));
@@ -54,7 +54,7 @@ fn the_oracle_notices_each_missing_condition() {
 #[test]
 fn a_history_without_incidents_keeps_exactly_what_the_options_say() {
     let first = first_seed();
-    for seed in first..first + by_tier(300, 10_000) {
+    for seed in first..first + by_tier(80, 10_000) {
         let mut random = Random::new(seed);
         let mut site = Site::new(random.policy(), Blindness::None);
         site.world.has_machine_id = random.below(4) > 0;

@@ -64,7 +64,7 @@ fn large_archive(path: &Path, count: u8) {
 #[test]
 fn runs_share_an_audit_through_a_store() {
     let Some(server) = servers::seaweed("runs_share_an_audit_through_a_store") else { return };
-    run_with_store(&server, "objects_are_written_and_listed", "s3://backups/");
+    run_with_store(&server, "good_archives_are_written", "s3://backups/");
     let passphrase = passphrase();
     let audit = ["audit", "s3://backups/corpus/good/", "--at", "2026-11-21", "--passphrase-file", &passphrase];
     let report = |options: &[&str]| {
@@ -107,6 +107,17 @@ fn runs_share_an_audit_through_a_store() {
 fn a_record_is_written() {
     let Ok(url) = std::env::var(URL) else { return };
     ObjectUrl::parse(&url).unwrap().unwrap().put(format!("{:064}  swarm.tgz\n", 0).into_bytes()).unwrap();
+}
+
+#[test]
+#[ignore = "the test of shared audits runs it, with credentials"]
+fn good_archives_are_written() {
+    let Ok(url) = std::env::var(URL) else { return };
+    let directory = corpus().join("good");
+    for file in files_below(&directory) {
+        let object = ObjectUrl::parse(&format!("{url}corpus/good/{file}")).unwrap().unwrap();
+        object.put(std::fs::read(directory.join(file)).unwrap()).unwrap();
+    }
 }
 
 /// Copies the corpus to a store, and checks all functions for writing and listing.
@@ -237,7 +248,7 @@ fn backups_get_the_same_verdict_in_a_store() {
     let test = "backups_get_the_same_verdict_in_a_store";
     let Some(server) = servers::seaweed(test) else { return };
     run_with_store(&server, "contents_are_written", "s3://backups/");
-    for (number, Content { name, is_damaged, .. }) in contents(test).into_iter().enumerate() {
+    for (number, Content { name, is_damaged, .. }) in contents(test).into_iter().enumerate().step_by(by_tier(3, 1)) {
         let (code, out, error) = run(&server, &server.address, &["verify", &format!("s3://backups/{number}/")]);
         assert_eq!(code == 1, is_damaged, "{name}, damaged: {is_damaged}: {out}{error}");
     }
@@ -248,7 +259,7 @@ fn backups_get_the_same_verdict_in_a_store() {
 fn contents_are_written() {
     let Ok(url) = std::env::var(URL) else { return };
     std::thread::scope(|scope| {
-        for (number, content) in contents("contents_are_written").into_iter().enumerate() {
+        for (number, content) in contents("contents_are_written").into_iter().enumerate().step_by(by_tier(3, 1)) {
             let url = &url;
             scope.spawn(move || {
                 for file in content.files.iter().filter(|file| !file.name.ends_with('/')) {

@@ -112,6 +112,7 @@ fn start_seaweed(program: &Path) -> Result<Server, String> {
         "-bucket=backups",
         "-admin.ui=false",
         "-webdav=false",
+        "-master.telemetry=false",
         "-s3.port.iceberg=0",
         "-s3.port.lance=0",
     ]);

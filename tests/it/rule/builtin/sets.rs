@@ -1235,7 +1235,7 @@ fn every_case_belongs_to_a_rule() {
 
 #[test]
 fn every_set_has_all_policies() {
-    for (set, good) in GOOD.iter().copied().step_by(crate::support::by_tier(3, 1)) {
+    for (set, good) in GOOD.iter().copied().step_by(crate::support::by_tier(5, 1)) {
         let members = good();
         let packed = pack(&members);
         let without_end = packed[..packed.len() - 1024].to_vec();

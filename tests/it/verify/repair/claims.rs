@@ -134,7 +134,7 @@ fn repaired_and_proved_are_never_wrong() {
         let (first, end) = seeds.split_once("..").unwrap();
         first.parse().unwrap()..end.parse().unwrap()
     });
-    let seeds = chosen.clone().unwrap_or(0..by_tier(80, 6000));
+    let seeds = chosen.clone().unwrap_or(0..by_tier(40, 6000));
 
     let (mut statuses, mut false_claims) = (BTreeMap::<&str, usize>::new(), Vec::new());
     for seed in seeds {
@@ -152,5 +152,6 @@ fn repaired_and_proved_are_never_wrong() {
     println!("{statuses:?}");
     assert!(false_claims.is_empty(), "{}", false_claims.join("\n"));
     // A repair that never claims anything would pass, too.
-    assert!(chosen.is_some() || statuses["repaired"] >= 3 && statuses["salvaged"] >= 30, "{statuses:?}");
+    let (repaired, salvaged) = by_tier((1, 15), (3, 30));
+    assert!(chosen.is_some() || statuses["repaired"] >= repaired && statuses["salvaged"] >= salvaged, "{statuses:?}");
 }

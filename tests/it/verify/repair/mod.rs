@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use sha2::{Digest as _, Sha256};
 
 use crate::archive::salvage::{MEMBERS, archive};
-use crate::support::{by_tier, program};
+use crate::support::{by_tier, is_nightly, program};
 use crate::verify::parity::{Folder, noise};
 use veritar_testkit::openpgp::{Chunks, Message};
 use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
@@ -95,7 +95,8 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
         ("gpg", "GPG --compress-algo zlib -c", "GPG -d", 43, 0),
         ("gpg", "bzip2 -1 | GPG --compress-algo none -c", "GPG -d | bzip2 -d", 46, 46),
     ];
-    for (name, write, read, right, proved) in cases.into_iter().skip(by_tier(1, 0)).step_by(by_tier(4, 1)) {
+    // In gzip, the search for a flipped bit takes long. Every day, `mishaps` salvages smaller gzip files instead.
+    for (name, write, read, right, proved) in cases.into_iter().skip(by_tier(5, 0)).step_by(by_tier(4, 1)) {
         if !program(test, name) {
             continue;
         }
@@ -133,7 +134,9 @@ fn chunks_after_lost_bytes_are_authenticated() {
         };
         let (right, proved) = repair(777, &[], "");
         assert!(right == proved && (MEMBERS - 8..MEMBERS - 2).contains(&proved), "{right}, {proved}");
-        assert_eq!(repair(1, &[0], "--allow-unauthenticated"), (MEMBERS - 1, proved));
+        if is_nightly() || matches!(format, AeadFormat::Seipd2) {
+            assert_eq!(repair(1, &[0], "--allow-unauthenticated"), (MEMBERS - 1, proved));
+        }
     }
 }
 
