@@ -159,7 +159,7 @@ pub(crate) fn manifest_comparison(name: String, usage: ManifestUse, findings: &[
     let (agrees, meaning) = match usage {
         ManifestUse::NoRuleSet => (None, "no rule set for PostgreSQL was selected"),
         ManifestUse::ArchiveIncomplete => {
-            (None, "the members were not compared, because the archive was not read to its end")
+            (None, "the archive was not read to its end")
         }
         ManifestUse::Compared if findings.iter().any(shows_difference) => (Some(false), "the members differ"),
         ManifestUse::Compared if findings.iter().any(shows_partial_comparison) => {
