@@ -185,7 +185,7 @@ pub struct Audit {
     pub unidentified: Vec<usize>,
     /// Files and directories that could not be read, each with the reason.
     pub unread: Vec<String>,
-    /// The identifiers of all clusters that were left out, either with `--ignore` or because they have ended.
+    /// The identifiers of all clusters that were left out, either with `--ignore-cluster` or because they have ended.
     pub ignored: Vec<String>,
     /// The identifiers in `ignored` that were left out only because the user has ended all series of the cluster.
     pub ended: Vec<String>,
@@ -270,7 +270,12 @@ impl BackupSet {
 
         let failure_note = failure_note.unwrap_or_default();
         let Some(record) = restored.and_then(|index| records.get(index)) else {
-            return Some(format!("{title}: everything, because no backup passes{failure_note}"));
+            // A passing archive is only left out of a restore if it comes from another cluster.
+            let reason = match self.newest_passing(part.kind, records) {
+                Some(other) => format!("{} comes from another cluster", escaped_short(other.file_name().as_bytes())),
+                None => "no backup passes".to_owned(),
+            };
+            return Some(format!("{title}: everything, because {reason}{failure_note}"));
         };
         Some(match record.taken() {
             None => format!("{title}: what changed after the backup, whose time is unknown{failure_note}"),
@@ -278,6 +283,12 @@ impl BackupSet {
                 format!("{title}: what changed after {}{failure_note}", taken.strftime("%Y-%m-%d %H:%M UTC"))
             }
         })
+    }
+
+    /// Returns the newest archive of a part that still exists and has passed.
+    fn newest_passing<'a>(&self, kind: PartKind, records: &'a [ArchiveRecord]) -> Option<&'a ArchiveRecord> {
+        let mut archives = self.history.iter().filter_map(|index| records.get(*index));
+        archives.rfind(|record| record.part() == Some(kind) && !record.is_deleted && record.verdict == Overall::Pass)
     }
 
     /// Returns a clause that explains why the newest archive of a part cannot be used. Returns `None` if that archive

@@ -270,7 +270,7 @@ impl<'a> SetChecks<'a> {
             {
                 finding.fix = Some(
                     "verify the archives first: run the same command without --merge, or on each machine with --partition N/M instead; if \
-                     such a run has not ended, add --wait TIME"
+                     such a run has not ended, add --merge-timeout DURATION"
                         .to_owned(),
                 );
             }

@@ -34,7 +34,7 @@ impl Cluster {
         self.archives.iter().filter_map(|index| records.get(*index))
     }
 
-    /// Returns whether one of `names`, as given to `--cluster` or `--ignore`, refers to this cluster.
+    /// Returns whether one of `names`, as given to `--cluster` or `--ignore-cluster`, refers to this cluster.
     pub(crate) fn is_named_in(&self, names: &[String], records: &[ArchiveRecord]) -> bool {
         is_cluster_named_in(names, self.id.as_deref(), &self.archives, records)
     }
@@ -168,7 +168,7 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
         }
     }
 
-    // An ignored cluster is never merged, because `--ignore` would then also drop the archives of the other one.
+    // An ignored cluster is never merged, because `--ignore-cluster` would then also drop the archives of the other one.
     let ignored_ids: BTreeSet<&str> = clusters
         .iter()
         .filter(|(id, archives)| is_cluster_named_in(&options.ignored, Some(id), archives, records))

@@ -82,8 +82,8 @@ pub use rehearse::sandbox::missing_for_sandbox;
 pub use rehearse::work_dir::WorkDir;
 pub use rehearse::{Rehearsal, RehearsalOptions, VerifiedArchive, rehearse, rehearsed_with_images};
 pub use render::{
-    RestoreStep, audit_document, audit_schema, write_audit, write_audited_archives, write_restore_losses,
-    write_restore_step,
+    AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
+    write_restore_losses, write_restore_step,
 };
 pub use restore::PlannedRestoreStep;
 pub use results::{JOB_FILES, Partition, ReadSettings, Results, Role, Start};

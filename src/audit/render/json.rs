@@ -30,7 +30,7 @@ pub struct AuditDocument<'a> {
     /// `ready`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unidentified: Vec<&'a str>,
-    /// Clusters that were left out with `--ignore`, or because all their series were ended with
+    /// Clusters that were left out with `--ignore-cluster`, or because all their series were ended with
     /// `veritar series --end`.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     ignored: &'a [String],

@@ -1,6 +1,7 @@
 //! Writes the result of an audit as text and as JSON.
 
 mod json;
+mod parts;
 mod text;
 
 use serde_json::Value;
@@ -11,7 +12,9 @@ use crate::assessment::Readiness;
 
 pub(crate) use json::AuditDocument;
 pub use json::{RestoreStep, audit_document};
-pub use text::{write_audit, write_audited_archives, write_restore_losses, write_restore_step};
+pub use text::{
+    AuditTextOptions, write_audit, write_audit_with, write_audited_archives, write_restore_losses, write_restore_step,
+};
 
 /// Returns the JSON Schema of the audit report.
 pub fn audit_schema() -> Value {

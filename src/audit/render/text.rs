@@ -6,13 +6,14 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes};
+use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, shell_quoted};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_verify::document::{ArchiveRecord, Unverified};
 
-use crate::assessment::{Audit, BackupSet, Part, PartStatus, Readiness};
+use crate::assessment::{Audit, BackupSet, Readiness};
 use crate::record::AuditedArchive as _;
 use crate::render::RestoreStep;
+use crate::render::parts::{TIME_FORMAT, write_parts};
 
 /// The report names at most this many archives whose verification crashed, and as many that have no result yet.
 const MAX_UNVERIFIED: usize = 20;
@@ -20,59 +21,179 @@ const MAX_UNVERIFIED: usize = 20;
 /// The `why` and `fix` texts that the report has already printed. Clusters often share them, so each is printed once.
 type Explained<'a> = BTreeSet<(&'a str, &'a str)>;
 
-const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";
+/// On a terminal, the report names at most this many archives that belong to no cluster, unless it is verbose.
+const MAX_UNASSIGNED: usize = 5;
 
-/// Writes the report for an `audit` of `records`.
+/// Selects what the text report of an audit contains.
+#[derive(Debug, Clone, Copy)]
+pub struct AuditTextOptions<'a> {
+    /// Whether to write the restore steps.
+    pub has_steps: bool,
+    /// Whether a terminal gets all details. Other destinations always do.
+    pub is_verbose: bool,
+    /// The directory that was audited, if there was only one. Suggested commands refer to it.
+    pub directory: Option<&'a str>,
+}
+
+impl AuditTextOptions<'_> {
+    fn is_brief(&self, out: &dyn TextWriter) -> bool {
+        !self.is_verbose && out.width().is_some()
+    }
+}
+
+/// Writes the complete report for an `audit` of `records`.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
+    write_audit_with(out, audit, records, AuditTextOptions { has_steps: true, is_verbose: true, directory: None })
+}
+
+/// Like [`write_audit`], but writes only what `options` select.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_audit_with(
+    out: &mut dyn TextWriter,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+    options: AuditTextOptions<'_>,
+) -> io::Result<()> {
     let total = total_line(audit, records);
     out.headline("", &total)?;
     writeln!(out)?;
 
-    let mut explained = Explained::new();
     match &audit.sets[..] {
         [] => {}
-        [set] => {
-            write_set(out, set, records, &mut explained)?;
-            writeln!(out)?;
-            write_steps(out, set, records)?;
-            write_findings(out, set, Severity::Warning, &mut explained)?;
-            writeln!(out)?;
-        }
-        sets => {
-            // There can be dozens of clusters, so those that are ready get only one line.
-            for set in sets {
-                if set.verdict == Readiness::Ready {
-                    write_header(out, set, records)?;
-                } else {
-                    write_set(out, set, records, &mut explained)?;
-                }
-            }
-            writeln!(out, "\nWarnings and the steps of a restore are shown for one cluster: --cluster ID")?;
-            if sets.iter().any(|set| set.verdict != Readiness::Ready && set.cluster.is_some()) {
-                writeln!(out, "To leave out a cluster that no longer exists: --ignore ID")?;
-            }
-            writeln!(out)?;
-        }
+        [set] => write_only_cluster(out, set, records, options)?,
+        sets => write_clusters(out, sets, records)?,
     }
 
     for unread in &audit.unread {
-        writeln!(out, "  failed to read {}; its archives are unknown", escaped_message(unread))?;
+        writeln!(out, "  failed to read {}; its archives were not audited", escaped_message(unread))?;
     }
     write_unverified(out, records)?;
     write_unidentified(out, audit, records)?;
-    for cluster in &audit.ignored {
-        let has_ended = audit.ended.contains(cluster);
-        let reason =
-            if has_ended { "its series were ended with `veritar series --end`" } else { "left out with --ignore" };
-        writeln!(out, "  ignored cluster {}: {reason}", escaped(cluster.as_bytes()))?;
-    }
-    for record in audit.unassigned.iter().filter_map(|index| records.get(*index)) {
-        writeln!(out, "  ignored {}: belongs to no part of a cluster", escaped(record.source.as_bytes()))?;
+    write_ignored(out, audit, records, options)?;
+    if audit.sets.is_empty() && audit.ignored.is_empty() && !audit.unassigned.is_empty() {
+        suggest_verify(out, audit, records, options.directory)?;
     }
     out.headline("", &total)
+}
+
+/// Writes the parts, errors, restore steps and warnings of the only cluster of an audit.
+fn write_only_cluster(
+    out: &mut dyn TextWriter,
+    set: &BackupSet,
+    records: &[ArchiveRecord],
+    options: AuditTextOptions<'_>,
+) -> io::Result<()> {
+    let mut explained = Explained::new();
+    write_set(out, set, records, &mut explained)?;
+    writeln!(out)?;
+
+    let can_restore = !set.to_restore.is_empty();
+    let has_steps = can_restore && options.has_steps;
+    let losses = if can_restore { set.losses(records) } else { Vec::new() };
+    write_restore_losses(out, &losses)?;
+    if has_steps {
+        write_steps(out, set, records)?;
+    }
+    if has_steps || !losses.is_empty() {
+        writeln!(out)?;
+    }
+
+    // With `--fail-on warning`, the warnings can be the cause of the verdict, and must then be explained.
+    let of_severity = |severity| set.findings.iter().filter(move |finding| finding.severity == severity);
+    let has_warnings = of_severity(Severity::Warning).next().is_some();
+    let fails_on_warnings = set.verdict != Readiness::Ready && of_severity(Severity::Error).next().is_none();
+    let is_brief = options.is_brief(out);
+    let omits_explanations = is_brief && has_warnings && !fails_on_warnings;
+    if omits_explanations {
+        of_severity(Severity::Warning).try_for_each(|warning| write_message(out, warning))?;
+    } else {
+        write_findings(out, set, Severity::Warning, &mut explained)?;
+    }
+    if has_warnings {
+        writeln!(out)?;
+    }
+
+    let hint = match (is_brief && has_steps, omits_explanations) {
+        (true, true) => "Use --no-steps to omit the restore steps, or --verbose to explain the warnings.",
+        (true, false) => "Use --no-steps to omit the restore steps.",
+        (false, true) => "Use --verbose to explain the warnings.",
+        (false, false) => return Ok(()),
+    };
+    out.prose("", hint)
+}
+
+/// Writes an overview of several clusters. There can be dozens, so those that are ready get only their header.
+fn write_clusters(out: &mut dyn TextWriter, sets: &[BackupSet], records: &[ArchiveRecord]) -> io::Result<()> {
+    let mut explained = Explained::new();
+    for set in sets {
+        if set.verdict == Readiness::Ready {
+            write_header(out, set, records)?;
+        } else {
+            write_set(out, set, records, &mut explained)?;
+        }
+    }
+
+    writeln!(out, "\nTo see the warnings and restore steps of one cluster: --cluster ID")?;
+    if sets.iter().any(|set| set.verdict != Readiness::Ready && set.cluster.is_some()) {
+        writeln!(out, "To leave out a cluster that no longer exists: --ignore-cluster ID")?;
+    }
+    writeln!(out)
+}
+
+/// Writes the clusters that were left out, and the archives that belong to no cluster.
+fn write_ignored(
+    out: &mut dyn TextWriter,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+    options: AuditTextOptions<'_>,
+) -> io::Result<()> {
+    for cluster in &audit.ignored {
+        let reason = if audit.ended.contains(cluster) {
+            "its series were ended with `veritar series --end`"
+        } else {
+            "left out with --ignore-cluster"
+        };
+        out.headline(&format!("  ignored cluster {}: ", escaped(cluster.as_bytes())), reason)?;
+    }
+
+    let shown = if options.is_brief(out) { MAX_UNASSIGNED } else { audit.unassigned.len() };
+    for record in audit.unassigned.iter().take(shown).filter_map(|index| records.get(*index)) {
+        out.headline(&format!("  ignored {}: ", escaped(record.source.as_bytes())), "belongs to no part of a cluster")?;
+    }
+    let more = audit.unassigned.len().saturating_sub(shown);
+    if more > 0 {
+        writeln!(out, "  ignored {more} more; --verbose lists all")?;
+    }
+    Ok(())
+}
+
+/// Writes the command that checks archives which are not the backups of a cluster.
+fn suggest_verify(
+    out: &mut dyn TextWriter,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+    directory: Option<&str>,
+) -> io::Result<()> {
+    let directory = directory.map_or_else(|| "DIRECTORY".to_owned(), shell_quoted);
+    let mut command = format!("veritar verify {directory} --max-age 26h");
+    // Without this option, an intact archive that no rules match would be inconclusive again.
+    let mut archives = audit.unassigned.iter().filter_map(|index| records.get(*index));
+    if archives.any(|record| record.rules.is_empty()) {
+        command.push_str(" --allow-unknown");
+    }
+
+    writeln!(out)?;
+    out.prose(
+        "",
+        "An audit only covers the backups of Swarm, UCP, DTR and registries. To check that other backups are intact \
+         and recent, run:",
+    )?;
+    writeln!(out, "  {}\n", escaped_message(&command))
 }
 
 /// Writes which archives could not be recognised, and what to do.
@@ -122,7 +243,7 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
         .filter(|verdict| count(*verdict) > 0)
         .map(|verdict| format!("{} {}", count(verdict), word(verdict)))
         .collect();
-    let counts = if counts.is_empty() { "no backups to judge".to_owned() } else { counts.join(", ") };
+    let counts = if counts.is_empty() { "no cluster backups found".to_owned() } else { counts.join(", ") };
     let clusters = counted(audit.sets.len(), "cluster");
     let reason = why_undecided(audit, records).map(|reason| format!(", but {reason}")).unwrap_or_default();
     format!("{} {clusters}: {counts}{reason}", styled(audit.verdict))
@@ -176,19 +297,25 @@ fn styled(verdict: Readiness) -> String {
     format!("{style}{}{style:#}", word(verdict).to_uppercase())
 }
 
-/// Writes one line with the verdict, the cluster and the time of its newest archive.
+/// Writes the verdict, the cluster, its hosts and directories, and the time of its newest archive.
 fn write_header(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
     let cluster = match &set.cluster {
         Some(id) => format!("cluster {}", escaped(id.as_bytes())),
         None => "cluster without identifier".to_owned(),
     };
     let origin = set.origin(records);
-    let cluster = if origin.is_empty() { cluster } else { format!("{cluster} {origin}") };
     let newest = match set.period(records) {
         (_, Some(time)) => format!(", backed up {}", time.strftime(TIME_FORMAT)),
         (_, None) => String::new(),
     };
-    writeln!(out, "{} {cluster}{newest}", styled(set.verdict))
+    let verdict = styled(set.verdict);
+    if origin.is_empty() {
+        writeln!(out, "{verdict} {cluster}{newest}")
+    } else if out.width().is_some() {
+        writeln!(out, "{verdict} {cluster}{newest}\n  archives {origin}")
+    } else {
+        writeln!(out, "{verdict} {cluster} {origin}{newest}")
+    }
 }
 
 fn write_set<'a>(
@@ -198,12 +325,12 @@ fn write_set<'a>(
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
     write_header(out, set, records)?;
-    set.parts.iter().try_for_each(|part| write_part(out, part, records))?;
+    write_parts(out, set, &set.parts, records)?;
     write_rehearsals(out, set, records)?;
     write_findings(out, set, Severity::Error, explained)?;
     if let Some(earlier) = &set.earlier {
         writeln!(out, "  an earlier set passed, and can be restored instead:")?;
-        earlier.iter().try_for_each(|part| write_part(out, part, records))?;
+        write_parts(out, set, earlier, records)?;
     }
     Ok(())
 }
@@ -226,16 +353,11 @@ fn write_findings<'a>(
 
 /// Writes the steps that restore the cluster after a disaster.
 fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
-    let steps = set.lossy_steps(records);
-    if steps.is_empty() {
-        return Ok(());
-    }
-    write_restore_losses(out, &set.losses(records))?;
     writeln!(out, "How to restore it, as root with bash; stop if a step fails:")?;
-    for (step, number) in steps.into_iter().zip(1..) {
+    for (step, number) in set.lossy_steps(records).into_iter().zip(1..) {
         write_restore_step(out, number, &step.into())?;
     }
-    writeln!(out)
+    Ok(())
 }
 
 /// Writes the list of data that a restore would lose.
@@ -287,23 +409,6 @@ fn write_rehearsals(out: &mut dyn TextWriter, set: &BackupSet, records: &[Archiv
     if rehearsals.is_empty() { Ok(()) } else { out.prose("  rehearsals: ", &rehearsals.join(", ")) }
 }
 
-fn write_part(out: &mut dyn TextWriter, part: &Part, records: &[ArchiveRecord]) -> io::Result<()> {
-    let style = if part.status == PartStatus::Present { GREEN } else { RED };
-    write!(out, "  {:<12} {style}{:<9}{style:#}", part.kind.title(), part.status.as_str())?;
-    if let Some(record) = part.archive.and_then(|index| records.get(index)) {
-        let taken = match record.taken() {
-            Some(time) => time.strftime(TIME_FORMAT).to_string(),
-            None => "time unknown".to_owned(),
-        };
-        let time_note = if record.stated_time().is_none() { " (time of the file)" } else { "" };
-        write!(out, " {taken}{time_note}  {}", escaped(record.source.as_bytes()))?;
-        if let Some(version) = record.version() {
-            write!(out, ", version {}", escaped_message(version))?;
-        }
-    }
-    writeln!(out)
-}
-
 #[cfg(test)]
 mod tests {
     use veritar_verify::document::{ReceiptSummary, Rule};
@@ -334,6 +439,6 @@ mod tests {
         let report = String::from_utf8(report).unwrap();
         let lines: Vec<&str> = report.lines().filter_map(|line| line.strip_prefix("  ignored cluster ")).collect();
         let ended = "ended: its series were ended with `veritar series --end`";
-        assert_eq!(lines, ["both: left out with --ignore", ended, "named: left out with --ignore"]);
+        assert_eq!(lines, ["both: left out with --ignore-cluster", ended, "named: left out with --ignore-cluster"]);
     }
 }

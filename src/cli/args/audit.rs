@@ -60,11 +60,17 @@ pub(crate) struct Audit {
     #[arg(long, requires = "results", conflicts_with = "partition")]
     pub(crate) merge: bool,
     /// Wait until all results are there, but not longer than this, such as 12h; a number alone means days
-    #[arg(long, value_name = "TIME", value_parser = duration, requires = "merge")]
+    #[arg(long = "merge-timeout", alias = "wait", value_name = "TIME", value_parser = duration, requires = "merge")]
     pub(crate) wait: Option<Duration>,
     /// Date of the restore, as for `verify` [default: now]
     #[arg(long, value_name = "DATE")]
     pub(crate) at: Option<String>,
+    /// Omit the restore steps from the text report
+    #[arg(long)]
+    pub(crate) no_steps: bool,
+    /// Also explain warnings on a terminal
+    #[arg(long, short)]
+    pub(crate) verbose: bool,
     #[command(flatten)]
     pub(crate) reports: ReportArgs,
     #[command(flatten)]

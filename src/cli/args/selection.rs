@@ -16,7 +16,7 @@ pub(crate) struct SelectionArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Vec<String>,
     /// Leave out the backups of a cluster, node, host or series, such as one that no longer exists (repeatable)
-    #[arg(long, value_name = "NAME")]
+    #[arg(long = "ignore-cluster", alias = "ignore", value_name = "NAME")]
     pub(crate) ignore: Vec<String>,
 }
 
@@ -32,13 +32,15 @@ impl SelectionArgs {
     }
 
     /// Rejects a `--cluster` name that matches no backup, because a typing error would look like a cluster without
-    /// backups. An unknown `--ignore` name is only a warning, because those backups may have been deleted.
+    /// backups. An unknown `--ignore-cluster` name is only a warning, because those backups may have been deleted.
     pub(crate) fn check(&self, is_known: impl Fn(&str) -> bool) -> Result<(), CliError> {
         let unknown = |names: &[String]| {
             names.iter().find(|name| !is_known(name)).map(|name| escaped(name.as_bytes()).to_string())
         };
         if let Some(name) = unknown(&self.ignore) {
-            output::print_warning(&format!("--ignore {name} leaves out nothing; remove it if the backups are gone"));
+            output::print_warning(&format!(
+                "--ignore-cluster {name} matches no backup; remove the option if those backups were deleted"
+            ));
         }
         match unknown(&self.cluster) {
             Some(name) => Err(CliError::Usage(format!(

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, add_receipts, audit,
-    audit_document, summarize, without_rejected, write_audit, write_audited_archives,
+    Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role,
+    add_receipts, audit, audit_document, summarize, without_rejected, write_audit, write_audit_with,
+    write_audited_archives,
 };
 use veritar_io::ArchivePath;
 use veritar_report::{
@@ -99,7 +100,10 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
 
-    let document = AuditReport { audit: &audit, records: &records, packed: &packed, started };
+    let directory = only_directory(&args.paths);
+    let text =
+        AuditTextOptions { has_steps: !args.no_steps, is_verbose: args.verbose, directory: directory.as_deref() };
+    let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
     let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
@@ -107,6 +111,14 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let is_silent =
         args.reading.effort.quiet && reports.format == VerdictFormat::Text && audit.verdict == Readiness::Ready;
     Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
+}
+
+/// Returns the name of the audited directory, if the user named one directory and nothing else.
+fn only_directory(paths: &[ArchivePath]) -> Option<String> {
+    match paths {
+        [path] if path.is_directory() => Some(path.name()),
+        _ => None,
+    }
 }
 
 /// Rejects the options that cannot be used when the audit reads JSON reports instead of archives.
@@ -226,6 +238,7 @@ struct AuditReport<'a> {
     records: &'a [ArchiveRecord],
     packed: &'a PackedRecords,
     started: Timestamp,
+    text: AuditTextOptions<'a>,
 }
 
 impl AuditReport<'_> {
@@ -241,7 +254,7 @@ impl AuditReport<'_> {
             return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
         }
         match format {
-            VerdictFormat::Text => write_audit(out, self.audit, self.records),
+            VerdictFormat::Text => write_audit_with(out, self.audit, self.records, self.text),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
                 write_json(out, &ArchiveRecord { blobs: archive.blobs.clone(), ..self.packed.whole(index, archive)? })?;
                 out.write_all(b"\n")

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
     PartKind, Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, history_error, in_series,
@@ -26,7 +26,7 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
-use crate::cli::args::{CheckArgs, ReadArgs, options, values};
+use crate::cli::args::{CheckArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::batch::{Batch, Verified};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -64,7 +64,7 @@ pub(crate) struct RehearseArgs {
     history: Option<PathBuf>,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    format: RehearsalFormat,
+    format: ReportFormat,
     /// Also write a report to a file: text=PATH or json=PATH (repeatable). Only an earlier report is replaced
     #[arg(long, value_name = "FORMAT=PATH")]
     report: Vec<String>,
@@ -74,12 +74,6 @@ pub(crate) struct RehearseArgs {
     pub(crate) checks: CheckArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum RehearsalFormat {
-    Text,
-    Json,
 }
 
 /// A `--max-duration` of at least this length is probably a number without a unit, which means days.
@@ -375,23 +369,24 @@ fn check_duration(run: &mut RehearsalRun, limit: Option<Duration>) {
 fn finish(
     args: &RehearseArgs,
     run: &RehearsalRun,
-    reports: Vec<ReportFile<'_, RehearsalFormat>>,
+    reports: Vec<ReportFile<'_, ReportFormat>>,
 ) -> Result<Exit, CliError> {
     let exit = Exit::from(run.verdict());
     let write = |out: &mut dyn Write, format| match format {
-        RehearsalFormat::Text => run.write_text(out),
-        RehearsalFormat::Json => run.write_json(out),
+        ReportFormat::Text => run.write_text(out),
+        ReportFormat::Json => run.write_json(out),
+        ReportFormat::Jsonl => run.write_line(out).and_then(|()| out.flush()),
     };
 
     let mut errors = Vec::new();
     if let Some(history) = &args.history {
         errors.extend(add_to_history(history, run).err());
     }
-    let is_silent = args.reading.effort.quiet && exit == Exit::Pass && args.format == RehearsalFormat::Text;
+    let is_silent = args.reading.effort.quiet && exit == Exit::Pass && args.format == ReportFormat::Text;
     if !is_silent {
         let written = match args.format {
-            RehearsalFormat::Text => write(&mut output::standard(), args.format),
-            RehearsalFormat::Json => write(&mut output::buffered(), args.format),
+            ReportFormat::Text => write(&mut output::standard(), args.format),
+            ReportFormat::Json | ReportFormat::Jsonl => write(&mut output::buffered(), args.format),
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));
     }

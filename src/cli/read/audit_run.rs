@@ -170,7 +170,7 @@ fn is_stopped(signals: Option<&Signals>) -> bool {
     signals.is_some_and(|signals| signals.received().is_some())
 }
 
-/// Implements `audit --merge --wait`. Returns when every archive has a result, when `limit` has passed, or when a
+/// Implements `audit --merge-timeout`. Returns when every archive has a result, when `limit` has passed, or when a
 /// signal arrives.
 pub(crate) fn wait(
     mut found: FoundArchives,

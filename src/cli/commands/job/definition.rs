@@ -140,7 +140,7 @@ impl Handling {
             "rules" if !is_rule_file(argument) => Self::Both,
             "rules" => Self::File(NeededBy::Both),
             "sign_key" | "rehearsals" => Self::File(NeededBy::Merge),
-            "format" | "max_rehearsal_age" => Self::Merge,
+            "format" | "max_rehearsal_age" | "no_steps" | "verbose" => Self::Merge,
             "passphrase_fd" | "passphrase_command" | "passphrase_credential" => {
                 Self::Refuse("use --passphrase-file, whose file becomes a secret of the cluster")
             }

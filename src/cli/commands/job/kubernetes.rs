@@ -43,7 +43,7 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     });
 
     let mut arguments: Vec<String> = definition.merge.iter().map(|word| escaped(word)).collect();
-    arguments.push(format!("--wait={MAX_HOURS}h"));
+    arguments.push(format!("--merge-timeout={MAX_HOURS}h"));
     let merge = json!({
         "backoffLimit": MAX_MERGES,
         // The extra hour allows for starting the pod and writing the report.

@@ -1,0 +1,87 @@
+//! Writes the table that shows the archive of each part of a cluster.
+//!
+//! The table is never word-wrapped. On a terminal that is too narrow for it, each path gets a line of its own.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use veritar_core::{escaped, escaped_message};
+use veritar_report::{GREEN, RED, TextWriter};
+use veritar_verify::document::ArchiveRecord;
+
+use crate::assessment::{BackupSet, Part, PartStatus};
+use crate::record::AuditedArchive as _;
+
+pub(super) const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";
+
+const INDENT: usize = 2;
+const TITLE_COLUMNS: usize = 12;
+const STATUS_COLUMNS: usize = 9;
+
+/// The column at which the time of a backup starts. One space follows the title, and one follows the status.
+const TIME_COLUMN: usize = INDENT + TITLE_COLUMNS + 1 + STATUS_COLUMNS + 1;
+
+/// The cells that describe the archive of a part.
+struct ArchiveCells {
+    time: String,
+    path: String,
+    /// The version with a leading separator, or an empty string if the archive states none.
+    version: String,
+}
+
+impl ArchiveCells {
+    fn new(record: &ArchiveRecord, path: &str) -> Self {
+        let mut time = match record.taken() {
+            Some(time) => time.strftime(TIME_FORMAT).to_string(),
+            None => "time unknown".to_owned(),
+        };
+        if record.stated_time().is_none() {
+            time.push_str(" (time of the file)");
+        }
+
+        let version = record.version().map(|version| format!(", version {}", escaped_message(version)));
+        Self { time, path: escaped(path.as_bytes()).to_string(), version: version.unwrap_or_default() }
+    }
+
+    fn on_one_line(&self) -> String {
+        format!("{}  {}{}", self.time, self.path, self.version)
+    }
+}
+
+/// Writes a row for each of `parts`, which are archives of the cluster of `set`.
+pub(super) fn write_parts(
+    out: &mut dyn TextWriter,
+    set: &BackupSet,
+    parts: &[Part],
+    records: &[ArchiveRecord],
+) -> io::Result<()> {
+    // The header above the table names the directory. Scripts still get the full path in each row.
+    let omits_directory = out.width().is_some() && is_in_one_directory(set, records);
+    let cells_of = |part: &Part| {
+        let record = records.get(part.archive?)?;
+        Some(ArchiveCells::new(record, if omits_directory { record.file_name() } else { &record.source }))
+    };
+    let archives: Vec<Option<ArchiveCells>> = parts.iter().map(cells_of).collect();
+
+    let longest = archives.iter().flatten().map(|cells| cells.on_one_line().chars().count()).max().unwrap_or_default();
+    let fits = out.width().is_none_or(|width| TIME_COLUMN + longest <= width);
+
+    for (part, archive) in parts.iter().zip(archives) {
+        let style = if part.status == PartStatus::Present { GREEN } else { RED };
+        let (title, status) = (part.kind.title(), part.status.as_str());
+        write!(out, "{:INDENT$}{title:<TITLE_COLUMNS$} {style}{status:<STATUS_COLUMNS$}{style:#}", "")?;
+        match archive {
+            None => writeln!(out)?,
+            Some(cells) if fits => writeln!(out, " {}", cells.on_one_line())?,
+            Some(ArchiveCells { time, path, version }) => writeln!(out, " {time}{version}\n      {path}")?,
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether all existing archives of the cluster are in the same directory.
+fn is_in_one_directory(set: &BackupSet, records: &[ArchiveRecord]) -> bool {
+    let existing = set.history.iter().filter_map(|index| records.get(*index)).filter(|record| !record.is_deleted);
+    let directories: BTreeSet<&str> = existing.map(ArchiveRecord::directory).collect();
+    directories.len() == 1
+}
