@@ -34,8 +34,8 @@ fn audit(directory: &TempDir, options: &[&str]) -> (i32, String, String) {
 
 /// Returns what an audit shows on a terminal with 80 columns.
 fn audit_on_terminal(directory: &Path, options: &str) -> String {
-    let command =
-        format!("stty cols 80; '{VERITAR}' audit '{}' --progress never --color never {options}", directory.display());
+    let audit = format!("'{VERITAR}' audit '{}' --progress never --color never {options}", directory.display());
+    let command = format!("stty cols 80 rows 50; {audit}");
     let output = wrapper("script").args(["--quiet", "--command", &command, "/dev/null"]).output().unwrap();
     exit_and_output(output).1.replace('\r', "")
 }
