@@ -278,9 +278,9 @@ impl BackupSet {
             return Some(format!("{title}: everything, because {reason}{failure_note}"));
         };
         Some(match record.taken() {
-            None => format!("{title}: what changed after the backup, whose time is unknown{failure_note}"),
+            None => format!("{title}: all changes since the backup, whose time is unknown{failure_note}"),
             Some(taken) => {
-                format!("{title}: what changed after {}{failure_note}", taken.strftime("%Y-%m-%d %H:%M UTC"))
+                format!("{title}: all changes after {}{failure_note}", taken.strftime("%Y-%m-%d %H:%M UTC"))
             }
         })
     }
@@ -309,7 +309,7 @@ impl BackupSet {
 
         let error = newest.findings.iter().find(|finding| finding.severity == Severity::Error);
         let reason = newest.error.as_deref().or(error.map(|error| &*error.message)).unwrap_or("it does not pass");
-        Some(format!("; the newest, {}, cannot be used: {reason}", newest.source))
+        Some(format!("; the newest backup, {}, cannot be used: {reason}", newest.source))
     }
 
     /// Describes where the archives come from, in the form "of HOSTS in DIRECTORIES".

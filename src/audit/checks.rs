@@ -253,7 +253,7 @@ impl<'a> SetChecks<'a> {
             }
             let (code, state) = match failure.verdict {
                 Overall::Fail => (&code::AUDIT_NEWER_DAMAGED, "does not pass"),
-                _ => (&code::AUDIT_NEWER_UNDECIDED, "could not be judged"),
+                _ => (&code::AUDIT_NEWER_UNDECIDED, "could not be checked"),
             };
             self.add(code, format!("{failed} is newer than {selected}, but {state}"));
         }
@@ -269,8 +269,8 @@ impl<'a> SetChecks<'a> {
                 && let Some(finding) = self.findings.last_mut()
             {
                 finding.fix = Some(
-                    "verify the archives first: run the same command without --merge, or on each machine with --partition N/M instead; if \
-                     such a run has not ended, add --merge-timeout DURATION"
+                    "Verify the archives first. Run the same command without --merge, or replace --merge with \
+                     --partition N/M on each machine. If such a run is still in progress, add --merge-timeout DURATION."
                         .to_owned(),
                 );
             }
@@ -298,8 +298,13 @@ impl<'a> SetChecks<'a> {
         let Some((first, others)) = known.split_first() else { return };
         for other in others.iter().filter(|other| is_other_cluster(first, other)) {
             let id = |record: &ArchiveRecord| escaped_short(record.cluster().unwrap_or_default().as_bytes());
-            let message =
-                format!("{} comes from cluster {}, {} from cluster {}", name(first), id(first), name(other), id(other));
+            let message = format!(
+                "{} comes from cluster {}, but {} comes from cluster {}",
+                name(first),
+                id(first),
+                name(other),
+                id(other)
+            );
             self.add(&code::AUDIT_OTHER_CLUSTER, message);
         }
     }
@@ -308,7 +313,7 @@ impl<'a> SetChecks<'a> {
     fn check_age(&mut self, part: &Part) {
         let Some(record) = self.record(part) else { return };
         let Some(taken) = record.taken() else {
-            let message = format!("{}: no time found for {}", part.kind.title(), name(record));
+            let message = format!("{}: the time at which {} was made is unknown", part.kind.title(), name(record));
             return self.add(&code::AUDIT_TIME_UNKNOWN, message);
         };
 
@@ -318,9 +323,12 @@ impl<'a> SetChecks<'a> {
             let code = if self.options.max_age.is_some() { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN };
             self.add(code, message);
             if let Some(finding) = self.findings.last_mut() {
-                finding.why =
-                    Some("its age is unknown: a clock was wrong when it was made, or is wrong here".to_owned());
-                finding.fix = Some("check the clocks of this machine and of the one that made it".to_owned());
+                finding.why = Some(
+                    "The age of the backup is unknown, because a clock was wrong when it was made or is wrong now."
+                        .to_owned(),
+                );
+                finding.fix =
+                    Some("Check the clocks of this machine and of the machine that made the backup.".to_owned());
             }
         }
 
@@ -389,7 +397,7 @@ impl<'a> SetChecks<'a> {
             // The failure is only a warning if the rehearsal used another backup than the one in this set.
             if part.archive.as_ref() != rehearsed_archive {
                 finding.severity = Severity::Warning;
-                finding.why = Some("the backup that would be restored now may have the same defect".to_owned());
+                finding.why = Some("The backup that would be restored now may have the same defect.".to_owned());
             }
             self.findings.push(finding);
         } else if self.options.max_rehearsal_age.is_some_and(|max_age| age > max_age) {
@@ -427,7 +435,7 @@ impl<'a> SetChecks<'a> {
             && metadata != images
         {
             let message = format!(
-                "metadata of replica {}, images of replica {}",
+                "the metadata comes from replica {}, but the images come from replica {}",
                 escaped_short(metadata.as_bytes()),
                 escaped_short(images.as_bytes())
             );

@@ -91,6 +91,11 @@ impl<'a> History<'a> {
         if shrunk.is_empty() {
             return None;
         }
-        Some(format!("{}: {}: {}", part.kind.title(), record.file_name(), shrunk.join("; ")))
+        Some(format!(
+            "{}: {} is much smaller than earlier backups ({})",
+            part.kind.title(),
+            record.file_name(),
+            shrunk.join("; ")
+        ))
     }
 }

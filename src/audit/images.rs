@@ -91,7 +91,7 @@ fn report_changed(changed: &[ListedBlob<'_>], images_name: &str) -> Option<Findi
     let mut finding = Finding::new(code, Location::whole(), message);
     if changed.iter().all(|(_, image)| image.is_none()) {
         finding.severity = Severity::Warning;
-        finding.why = Some("no tagged image needs them, but the same damage may affect others".to_owned());
+        finding.why = Some("No tagged image needs these blobs, but the same damage may affect others.".to_owned());
     }
     Some(finding)
 }

@@ -144,7 +144,7 @@ fn compare_figures(work: &WorkDir, expected: &Figures, rehearsal: &mut Rehearsal
     if revision != expected.revision {
         let show =
             |revision: Option<u64>| revision.map_or_else(|| "unknown".to_owned(), |revision| revision.to_string());
-        let message = format!("revision is {} instead of {}", show(revision), show(expected.revision));
+        let message = format!("the revision is {} instead of {}", show(revision), show(expected.revision));
         rehearsal.add(&code::REHEARSE_DIFFERENT, message);
     }
 

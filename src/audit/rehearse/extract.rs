@@ -60,7 +60,7 @@ pub enum ExtractError {
     #[error("cancelled")]
     Cancelled,
     /// The archive ended early, or a layer failed its checks.
-    #[error("the archive could not be read to its end a second time")]
+    #[error("the archive passed its verification, but could not be read completely for the restore")]
     Incomplete,
     /// The archive could not be read.
     #[error(transparent)]
@@ -500,9 +500,11 @@ fn failed(member: &[u8], error: impl Into<io::Error>) -> ExtractError {
     match error.raw_os_error() {
         // The name was used before, for a file or a directory.
         Some(libc::ENOTDIR | libc::EISDIR | libc::ELOOP | libc::EEXIST | libc::EPERM) => {
-            refused(member, "another member has its name, or that of a directory above it")
+            refused(member, "its path conflicts with that of another member")
         }
-        Some(libc::ENAMETOOLONG | libc::EINVAL | libc::EILSEQ) => refused(member, "its name is invalid here"),
+        Some(libc::ENAMETOOLONG | libc::EINVAL | libc::EILSEQ) => {
+            refused(member, "its name is invalid on this file system")
+        }
         _ => ExtractError::Write { member: escaped_short(member), error },
     }
 }

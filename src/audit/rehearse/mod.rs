@@ -132,7 +132,7 @@ impl Rehearsal {
     /// Describes what a rehearsal of this product does not test. Returns `None` if nothing was restored.
     pub fn not_tried(&self) -> Option<&'static str> {
         let not_tried = match self.product.as_str() {
-            "swarm" => "containers of the services, and other nodes that join again",
+            "swarm" => "running the containers of the services, and rejoining other nodes",
             "ucp" if self.restored.iter().any(|kind| kind.what == ucp_restore::CONTAINER) => "a login to UCP",
             "ucp" => "UCP itself, with its users",
             "dtr" => "DTR itself, with its users and settings",
@@ -232,7 +232,8 @@ pub fn rehearse(
     rehearsal
 }
 
-const WITHOUT_IMAGES: &str = "the metadata of DTR is only restored together with the images; name their backup, too";
+const WITHOUT_IMAGES: &str =
+    "the DTR metadata can only be restored together with the images; also give the backup of the images";
 
 /// Returns the rehearsal to report for a backup of the DTR metadata. The metadata is only restored together with the
 /// images, so the result is derived from the rehearsal of the `images`.
@@ -290,7 +291,9 @@ fn check_unchanged(archive: VerifiedArchive<'_>, read_again: Digests) -> Result<
     if let Some(verified) = archive.outcome.digests.sha256
         && read_again.sha256 != Some(verified)
     {
-        return Err(Failure::InputOutput("the archive changed after its verification; run it again".to_owned()));
+        return Err(Failure::InputOutput(
+            "the archive changed after its verification; run the rehearsal again".to_owned(),
+        ));
     }
     Ok(())
 }
@@ -320,7 +323,7 @@ impl RehearsalOptions {
         let is_hidden = HIDDEN_DIRECTORIES.iter().any(|directory| path.starts_with(directory));
         if has_special_characters || is_too_long || is_hidden {
             let message = format!(
-                "no engine can work in {}; set --work-dir to a folder with a short path without spaces, outside of {}",
+                "{} cannot be used as the work directory; set --work-dir to a short path without spaces, outside of {}",
                 escaped_path(&path),
                 HIDDEN_DIRECTORIES.join(", ")
             );

@@ -53,7 +53,7 @@ pub(super) fn rehearse(
 ) -> Result<(), Failure> {
     // Docker Trusted Registry (DTR) can store blobs under IDs. Only its metadata says which digest each ID has.
     if metadata.is_none() && archive.outcome.rules.iter().any(|set| set.id == "dtr-images-id") {
-        let message = "its blobs are stored by ID; name the backup of the metadata of DTR, too";
+        let message = "the blobs in this archive are stored by ID; also give the backup of the DTR metadata";
         return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
     }
 
@@ -126,7 +126,7 @@ fn select(path: &[u8], root: &mut Option<Vec<u8>>) -> Result<Option<Vec<u8>>, St
         return Ok(None);
     }
     if root.get_or_insert_with(|| before.to_vec()) != before {
-        return Err("the archive has the storages of several registries".to_owned());
+        return Err("the archive contains the storage of several registries".to_owned());
     }
     Ok(Some(rest.to_vec()))
 }
@@ -281,14 +281,15 @@ impl Client<'_> {
         depth: u32,
         blobs: &mut BTreeSet<String>,
     ) -> Result<(), String> {
-        let depth = depth.checked_sub(1).ok_or("too many indexes inside each other")?;
+        let depth = depth.checked_sub(1).ok_or("the image indexes are nested too deeply")?;
         let shown = escaped_short(digest.as_bytes());
         let manifest = self.fetch_manifest(&format!("/v2/{repository}/manifests/{digest}"))?;
         if digest_of(&manifest) != digest {
-            return Err(format!("manifest {shown} is changed"));
+            return Err(format!("manifest {shown} does not match its digest"));
         }
 
-        let manifest: Value = serde_json::from_slice(&manifest).map_err(|_| format!("manifest {shown} is no JSON"))?;
+        let manifest: Value =
+            serde_json::from_slice(&manifest).map_err(|_| format!("manifest {shown} is not valid JSON"))?;
         let list = |name: &str| manifest.get(name).and_then(Value::as_array).into_iter().flatten();
         let digest_in = |object: &Value, name: &str| object.get(name).and_then(Value::as_str).map(str::to_owned);
         for platform in list("manifests").filter_map(|platform| digest_in(platform, "digest")) {
@@ -351,7 +352,7 @@ impl Client<'_> {
             }
         }
         if format!("sha256:{}", hex(&hasher.finalize())) != digest {
-            return Err(format!("layer {shown} is changed"));
+            return Err(format!("layer {shown} does not match its digest"));
         }
         Ok(())
     }

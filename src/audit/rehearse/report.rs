@@ -68,7 +68,7 @@ impl RehearsalRun {
                 "nothing was restored, because the verification failed".to_owned()
             }
             Overall::Fail => "the restore failed".to_owned(),
-            Overall::Inconclusive if self.has_restored() => "only a part could be restored".to_owned(),
+            Overall::Inconclusive if self.has_restored() => "only some of the data could be restored".to_owned(),
             Overall::Inconclusive => "not restored".to_owned(),
             Overall::Error => "the rehearsal ended with an error".to_owned(),
         };

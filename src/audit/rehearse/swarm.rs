@@ -50,7 +50,7 @@ pub(super) fn rehearse(
     let (dockerd, version) = find_engine(options, written_by)?;
     rehearsal.engine = Some(format!("dockerd {version}"));
     if let Some(backup) = written_by.filter(|backup| release(backup) != release(&version)) {
-        let message = format!("engine {backup} wrote the backup, and {version} restored it");
+        let message = format!("the backup was written by engine {backup}, but restored with {version}");
         rehearsal.add(&code::REHEARSE_OTHER_VERSION, message);
     }
     let unlock_keys = context.secrets.unlock_keys();
@@ -64,7 +64,7 @@ pub(super) fn rehearse(
         let mut root = None;
         let extracted = context.extract(archive, &work, "data/swarm", |path: &[u8]| select(path, &mut root))?;
         if extracted.files == 0 {
-            let message = "the archive has no directory of a Swarm manager";
+            let message = "the archive does not contain the directory of a Swarm manager";
             return Err(Failure::Finding(&code::REHEARSE_NOT_RESTORED, message.to_owned()));
         }
         unlock(&directory, &unlock_keys)
@@ -75,7 +75,10 @@ pub(super) fn rehearse(
     let engine = rehearsal.step("start the engine", || Engine::start(&work, &dockerd, &version, options))?;
     let restored_node = rehearsal.step("restore the cluster", || engine.restore(options))?;
     if restored_node != node {
-        let message = format!("the engine has node {}, and the backup {node}", escaped_short(restored_node.as_bytes()));
+        let message = format!(
+            "the restored engine has the node ID {}, but the backup has {node}",
+            escaped_short(restored_node.as_bytes())
+        );
         return Err(Failure::Finding(&code::REHEARSE_NEW_CLUSTER, message));
     }
     let objects = rehearsal.rehearsal_only_step("list everything", || engine.objects(options))?;
@@ -149,7 +152,7 @@ fn engine_version(dockerd: &Path, options: &RehearsalOptions) -> Result<String, 
     let output = String::from_utf8_lossy(&output);
     let version = output.split_whitespace().skip_while(|word| *word != "version").nth(1);
     let version = version.map(|version| version.trim_end_matches(',').to_owned());
-    version.ok_or_else(|| not_possible(format!("`{}` states no version", command.describe())))
+    version.ok_or_else(|| not_possible(format!("`{}` did not print a version", command.describe())))
 }
 
 /// Strips the suffix that distributions append to a version: `20.10.24+dfsg1` becomes `20.10.24`.
@@ -199,7 +202,7 @@ fn unlock(directory: &Path, keys: &[UnlockKey]) -> Result<(), Failure> {
         // Overwriting the existing file keeps its mode, so only the owner can read the key.
         Ok(Some(unlocked)) => std::fs::write(directory.join(KEY_FILE), unlocked.reveal()).map_err(input_output),
         Err(_) => {
-            let message = "the Swarm is autolocked, and no given unlock key fits; set --unlock-key-file";
+            let message = "the Swarm is autolocked, and none of the given unlock keys opens it; set --unlock-key-file";
             Err(Failure::Finding(&code::SWARM_UNLOCK_KEY_NEEDED, message.to_owned()))
         }
     }
@@ -227,7 +230,7 @@ fn not_restored(message: impl Into<String>) -> Failure {
 /// Reads the objects, such as services and secrets, from the Raft log of an extracted manager.
 fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failure> {
     let mut store = SwarmStore::new(&read(directory, KEY_FILE)?)
-        .ok_or_else(|| not_restored("the key file has no key of the Raft log"))?;
+        .ok_or_else(|| not_restored("the key file does not contain the key for the Raft log"))?;
     let in_log = |reason: String| not_restored(format!("the Raft log cannot be read: {reason}"));
     if let Some(newest) = raft_files(directory, "snap")?.last() {
         store.add_snapshot(&std::fs::read(newest).map_err(input_output)?).map_err(in_log)?;
@@ -301,7 +304,9 @@ impl<'a> Engine<'a> {
 
         let engine = Self { sandbox, api };
         if info.get("DefaultRuntime").and_then(Value::as_str) != Some(RUNTIME) {
-            return Err(not_possible("the engine did not accept a runtime that starts nothing".to_owned()));
+            return Err(not_possible(
+                "the engine did not accept the runtime that prevents containers from starting".to_owned(),
+            ));
         }
         if engine.api.get("/images/json?all=1").ok() != Some(Value::Array(Vec::new())) {
             return Err(not_possible("the engine has images, although its directory is new".to_owned()));

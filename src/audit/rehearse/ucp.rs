@@ -43,7 +43,7 @@ pub(super) fn rehearse(
     match snapshots {
         1 => etcd::restore(&data.join(etcd::SNAPSHOT), &work, context.options, rehearsal)?,
         0 => {
-            let message = "its database is not restored: before UCP 3.2, it is no snapshot of etcd";
+            let message = "the database was not restored, because backups before UCP 3.2 contain no etcd snapshot";
             rehearsal.add(&code::REHEARSE_UNSUPPORTED, message);
         }
         _ => {

@@ -91,7 +91,7 @@ pub(super) fn rehearse(
         .collect();
     let expected = containers.len() as u64;
     if !stopped.is_empty() {
-        let message = format!("{} of {expected} containers of UCP do not run: {}", stopped.len(), stopped.join(", "));
+        let message = format!("{} of {expected} UCP containers are not running: {}", stopped.len(), stopped.join(", "));
         rehearsal.add(&code::REHEARSE_MISSING, message);
     }
     rehearsal.restored.push(Restored { what: CONTAINER.into(), expected, restored: expected - stopped.len() as u64 });

@@ -21,9 +21,9 @@ pub struct AuditDocument<'a> {
     tool: Tool,
     /// `ready`, `not-ready` or `undecided`.
     verdict: &'static str,
-    /// One for each cluster.
+    /// The backup set of each cluster.
     sets: Vec<BackupSet<'a>>,
-    /// Files and folders that could not be read, each with the reason.
+    /// Files and directories that could not be read, each with the reason.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     unread: &'a [String],
     /// Archives that could not be recognised. Each may be a backup of a part that is missing, so the verdict is not
@@ -36,13 +36,13 @@ pub struct AuditDocument<'a> {
     ignored: &'a [String],
     /// Number of archives that exist. Those that are neither `failed` nor `missing` were verified.
     planned: usize,
-    /// Archives whose verification ended the process each time.
+    /// Archives whose verification crashed on every attempt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failed: Vec<&'a str>,
     /// Archives that no run has verified yet. As long as there are any, the verdict is `undecided`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     missing: Vec<&'a str>,
-    /// The verified archives, each as in the report of `verify`, with `rehearsed` and `receipt`, if there are any.
+    /// The verified archives, each as in the report of `verify`, with the additional fields `rehearsed` and `receipt`.
     #[schemars(with = "Vec<ArchiveRecord>")]
     archives: Archives<'a>,
 }
@@ -112,7 +112,7 @@ struct BackupSet<'a> {
     verdict: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster: Option<&'a str>,
-    /// The hosts and folders that its archives come from.
+    /// The hosts and directories that its archives come from.
     #[schemars(skip_serializing_if = "String::is_empty")]
     origin: String,
     /// Time of the oldest archive (RFC 3339).
@@ -123,22 +123,22 @@ struct BackupSet<'a> {
     to: Option<String>,
     parts: Vec<Part<'a>>,
     findings: Vec<Finding>,
-    /// If its archives cannot be restored together: the newest earlier set in which every part passed.
+    /// The newest earlier set in which every part passed. Present only if `parts` cannot be restored together.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     earlier: Vec<Part<'a>>,
     /// The last rehearsal of each part that has one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rehearsals: Vec<Rehearsal<'a>>,
-    /// What can be restored, ready or not: these parts, the earlier set or, without one, the newest archive of each
-    /// part that passed.
+    /// The best archives to restore, even if the set is not ready. These are `parts`, `earlier`, or the newest passing
+    /// archive of each part.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     to_restore: Vec<Part<'a>>,
-    /// How to restore the set or, if it is not ready, the earlier one. Empty if neither can be restored.
+    /// The steps that restore the set or, if it is not ready, the earlier set. Empty if neither can be restored.
     steps: Vec<RestoreStep>,
-    /// If the set is not ready: how to restore `to_restore`, which loses data.
+    /// The steps that restore `to_restore`, with a loss of data. Present only if the set is not ready.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     lossy_steps: Vec<RestoreStep>,
-    /// If the set is not ready: what `lossy_steps` do not bring back.
+    /// The data that a restore of `to_restore` would lose.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     losses: Vec<String>,
     /// All backups of the cluster, the oldest first.
@@ -149,11 +149,11 @@ struct BackupSet<'a> {
 #[derive(Debug, Serialize, JsonSchema)]
 struct Rehearsal<'a> {
     part: &'static str,
-    /// Name of the archive, which may be older than that of the set.
+    /// Name of the archive, which may be older than the archive in the set.
     archive: &'a str,
     /// `pass` or `fail`.
     verdict: Overall,
-    /// When it began (RFC 3339).
+    /// When the rehearsal started (RFC 3339).
     started: String,
     /// How long the restore took.
     recovery_seconds: f64,
@@ -168,13 +168,13 @@ pub struct RestoreStep {
     /// What the command deletes, stops or starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
-    /// What must be there before.
+    /// The prerequisites of the step.
     pub needs: Vec<String>,
-    /// Lines for bash, run by root. Several commands are one block, which ends at the first that fails. Absent if there
-    /// is nothing to run.
+    /// The commands to run as root in bash. Several commands form one block, which stops at the first failure. Absent
+    /// if there is nothing to run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
-    /// How to see that it worked.
+    /// How to confirm that the step worked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<String>,
 }

@@ -205,8 +205,11 @@ fn write_unidentified(out: &mut dyn TextWriter, audit: &Audit, records: &[Archiv
         out.headline(&format!("  unidentified {source}: "), &escaped_message(reason))?;
     }
     if !audit.unidentified.is_empty() {
-        out.prose("     why ", "it may be a backup of a part that is missing here")?;
-        out.prose("     fix ", "make it readable, or move it away; or name the parts of the cluster with --parts")?;
+        out.prose("     why ", "An unidentified archive may be the only backup of a part.")?;
+        out.prose(
+            "     fix ",
+            "Make the archive readable, move it elsewhere, or list the parts of the cluster with --parts.",
+        )?;
     }
     Ok(())
 }
@@ -261,7 +264,7 @@ fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
     let reasons = [
         describe(in_state(Unverified::Missing), "archive has no result yet", "archives have no result yet"),
         describe(in_state(Unverified::Failed), "archive could not be verified", "archives could not be verified"),
-        describe(audit.unread.len(), "file or folder could not be read", "files or folders could not be read"),
+        describe(audit.unread.len(), "file or directory could not be read", "files or directories could not be read"),
         describe(audit.unidentified.len(), "archive could not be recognised", "archives could not be recognised"),
     ];
     reasons.into_iter().flatten().next()
@@ -353,7 +356,7 @@ fn write_findings<'a>(
 
 /// Writes the steps that restore the cluster after a disaster.
 fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
-    writeln!(out, "How to restore it, as root with bash; stop if a step fails:")?;
+    writeln!(out, "How to restore it (run the commands as root in bash, and stop if a step fails):")?;
     for (step, number) in set.lossy_steps(records).into_iter().zip(1..) {
         write_restore_step(out, number, &step.into())?;
     }
@@ -366,7 +369,7 @@ fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveReco
 /// The output could not be written.
 pub fn write_restore_losses(out: &mut dyn TextWriter, losses: &[String]) -> io::Result<()> {
     if !losses.is_empty() {
-        writeln!(out, "{YELLOW}This restore loses:{YELLOW:#}")?;
+        writeln!(out, "{YELLOW}A restore loses:{YELLOW:#}")?;
     }
     losses.iter().try_for_each(|loss| out.prose("  - ", &escaped_message(loss)))
 }

@@ -36,12 +36,12 @@ pub(super) fn step(set: RestoreSet<'_>) -> Option<PlannedRestoreStep> {
     }
 
     let bytes = remote.iter().map(|archive| archive.bytes).sum();
-    let mut needs = vec![format!("{} of free space in the current folder", human_bytes(bytes))];
+    let mut needs = vec![format!("{} of free space in the current directory", human_bytes(bytes))];
     if remote.iter().any(|archive| !is_web(&archive.source)) {
         needs.push("the command-line tool of the store, with credentials to read the archives".to_owned());
     }
     if remote.iter().any(|archive| is_web(&archive.source)) {
-        needs.push("the complete URLs: a password or signature in them is not shown here".to_owned());
+        needs.push("the complete URLs, because passwords and signatures are not shown here".to_owned());
     }
     Some(PlannedRestoreStep {
         action: "Download the archives".to_owned(),

@@ -150,7 +150,9 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
         action: "Restore the metadata of DTR, on the same node".to_owned(),
         needs: vec![
             format!("the image {image}"),
-            "the UCP cluster of the backup: another one does not have the users who own the repositories".to_owned(),
+            "the UCP cluster that the backup comes from, because no other cluster has the users who own the \
+             repositories"
+                .to_owned(),
         ],
         commands,
         check: Some("an image can be pulled; then add the other replicas with the command `join`".to_owned()),

@@ -72,7 +72,7 @@ const PLACEHOLDERS: [(&str, &str); 8] = [
     ("IMAGE_VOLUME", "the directory of the PersistentVolume for images"),
     ("NFS_PATH", "the exported directory, without the first slash"),
     ("NFS_SERVER", "the server of the share with the images"),
-    ("REPLICA_ID", "the 12 hex digits that the names of the old DTR's volumes end in"),
+    ("REPLICA_ID", "the 12 hexadecimal digits at the end of the old DTR's volume names"),
     ("STORAGE_ACCOUNT", "the storage account of the container"),
     ("UCP_ADDRESS", "the address of a UCP manager"),
     ("UCP_VERSION", "the version of UCP that wrote the backup"),
@@ -119,8 +119,8 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: RestoreSet<'_>) {
         // The first step that changes the machine already needs the old manager's address.
         if let Some(step) = steps.iter_mut().find(|step| !step.is_read_only) {
             let address = set.address().unwrap_or("which no archive states");
-            let hint = format!("`ip addr add {address}/32 dev INTERFACE` gives it to another one");
-            step.needs.insert(0, format!("a machine with the address of the old manager, {address}: {hint}"));
+            let hint = format!("to add it, run `ip addr add {}/32 dev INTERFACE`", set.address().unwrap_or("ADDRESS"));
+            step.needs.insert(0, format!("a machine with the address of the old manager, {address}; {hint}"));
         }
         steps.push(join_nodes());
     }
@@ -192,7 +192,7 @@ impl<'a> RestoreSet<'a> {
         for (option, file) in self.secrets() {
             command += " ";
             command += option;
-            needs.push(format!("{file}, in the current folder, with mode 0600"));
+            needs.push(format!("{file}, in the current directory, with mode 0600"));
         }
         for archive in self.archives() {
             command += " ";
@@ -264,7 +264,7 @@ impl<'a> RestoreSet<'a> {
             return None;
         }
         Some(PlannedRestoreStep {
-            action: "Bring back what these archives do not contain".to_owned(),
+            action: "Restore the data that these archives do not contain".to_owned(),
             needs,
             ..PlannedRestoreStep::default()
         })

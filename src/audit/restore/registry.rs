@@ -55,17 +55,17 @@ fn check(storage: &RestorePath) -> PlannedRestoreStep {
     let mut commands = storage.setup_commands();
     commands.push(format!("cd {}", storage.with_suffix("/docker/registry/v2/repositories")));
     commands.push(
-        r#"find * -path '*/_manifests/tags' -prune -printf '%h\n' | while read -r folder; do
-  name=${folder%/_manifests}
+        r#"find * -path '*/_manifests/tags' -prune -printf '%h\n' | while read -r directory; do
+  name=${directory%/_manifests}
   curl -fsS --retry 10 --retry-delay 3 --retry-connrefused "${REGISTRY_URL:-http://localhost:5000}/v2/$name/tags/list" ||
-    { echo "the registry does not show $name; check that it runs, and uses this folder" >&2; exit 1; }
+    { echo "the registry does not show $name; check that it runs, and uses this directory" >&2; exit 1; }
 done"#
             .to_owned(),
     );
     PlannedRestoreStep {
         action: "Start the registry, and check that it has all repositories".to_owned(),
         needs: vec![
-            "its configuration, certificates and passwords, which are in no backup of images".to_owned(),
+            "its configuration, certificates and passwords, which a backup of images does not contain".to_owned(),
             "its URL in the variable REGISTRY_URL, unless that is http://localhost:5000".to_owned(),
         ],
         commands,

@@ -52,7 +52,8 @@ fn mke(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
         warning: Some("replaces the cluster on the machines in hosts.yaml"),
         needs: vec![
             "the same build of mkectl that made the backup".to_owned(),
-            "machines without MKE or k0s, and hosts.yaml with one of them, in the role controller+worker".to_owned(),
+            "machines without MKE or k0s, and a hosts.yaml that lists one of them with the role controller+worker"
+                .to_owned(),
         ],
         commands,
         check: Some(check.to_owned()),
@@ -94,8 +95,8 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
             ..PlannedRestoreStep::default()
         },
         PlannedRestoreStep {
-            action: "Put the data where harbor.yml has `data_volume`, here /data".to_owned(),
-            needs: vec!["no folder /data: move that of the new MSR away".to_owned()],
+            action: "Unpack the data to the `data_volume` of harbor.yml, assumed here to be /data".to_owned(),
+            needs: vec!["no existing directory /data; move the one from the new installation elsewhere".to_owned()],
             commands: unpack,
             ..PlannedRestoreStep::default()
         },
@@ -105,7 +106,7 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
         steps.push(PlannedRestoreStep {
             action: "Restore the database from its dump".to_owned(),
             needs: vec![
-                "harbor-db-backup.sql of the same backup, decrypted, in the current folder; it may also be in /data"
+                "harbor-db-backup.sql of the same backup, decrypted, in the current directory; it may also be in /data"
                     .to_owned(),
             ],
             commands: vec![

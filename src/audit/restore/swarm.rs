@@ -75,7 +75,7 @@ fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     PlannedRestoreStep {
         action: "Unpack the Swarm backup".to_owned(),
         warning: Some("stops Docker, and with it every container on this machine"),
-        needs: vec![format!("Docker Engine {version}, as on the old manager, in no Swarm")],
+        needs: vec![format!("Docker Engine {version} as on the old manager, on a machine that is not part of a Swarm")],
         commands,
         ..PlannedRestoreStep::default()
     }
@@ -117,8 +117,8 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
     PlannedRestoreStep {
         action: "Start Docker as the first manager of the new cluster".to_owned(),
         warning: Some(
-            "the services of the backup start at once if their images are here or can be pulled; make sure that no manager of the old \
-             cluster runs",
+            "the services of the backup start at once if their images are on this machine or can be pulled; make sure \
+             that no manager of the old cluster is running",
         ),
         commands,
         check: Some(format!(
@@ -141,7 +141,7 @@ pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
         commands.push(keep_private("docker swarm unlock-key --quiet", "swarm-unlock-key"));
     }
     PlannedRestoreStep {
-        action: "When everything runs, clean up, and back up the new cluster".to_owned(),
+        action: "When everything is running, clean up and back up the new cluster".to_owned(),
         warning: Some("deletes the Swarm directory that this machine had before"),
         commands,
         check: is_locked(archive).then(|| {

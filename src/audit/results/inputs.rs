@@ -45,7 +45,7 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
             let file = std::fs::metadata(path)?;
             let is_file_or_directory = file.is_file() || file.is_dir();
             if !is_file_or_directory {
-                return Err(io::Error::other("a pipe or device has no results"));
+                return Err(io::Error::other("results cannot be stored for a pipe or device"));
             }
             hash_file_times(&mut hasher, path, &file)?;
             let sidecars: Vec<ArchivePath> = sidecar_paths(archive, checksums).collect();
@@ -61,7 +61,9 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
         ArchivePath::Object(object) => {
             let Some(info) = object.find() else { return Err(io::ErrorKind::NotFound.into()) };
             if info.version.is_none() && info.modified.is_none() {
-                return Err(io::Error::other("its server does not say when it changes, so it has no result"));
+                return Err(io::Error::other(
+                    "the server does not report when the archive changes, so no result can be stored",
+                ));
             }
             hasher.update(info.version_text().as_bytes());
             for sidecar in sidecar_paths(archive, checksums) {

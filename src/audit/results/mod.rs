@@ -411,8 +411,8 @@ impl ResultEntry {
                 return None;
             }
             let reason = format!(
-                "its verification ended the process {} times, the last one started at {}; give it more memory, or see what \
-                 `veritar verify` says, then delete {}",
+                "its verification crashed {} times, most recently in a run that started at {}; allow more memory or \
+                 check the archive with `veritar verify`, then delete {}",
                 self.attempts,
                 self.time,
                 entry_name(archive)

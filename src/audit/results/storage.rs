@@ -83,18 +83,19 @@ impl ResultStorage {
                 let shown = escaped_path(directory);
                 let created = std::fs::create_dir_all(directory).and_then(|()| std::fs::metadata(directory));
                 let mode = created.map(|directory| directory.permissions().mode()).map_err(|error| {
-                    AuditError::Usage(format!("failed to create the folder for results {shown}: {error}"))
+                    AuditError::Usage(format!("failed to create the results directory {shown}: {error}"))
                 })?;
 
                 if mode & WRITABLE_BY_ALL != 0 {
                     return Err(AuditError::Usage(format!(
-                        "all users can write to the folder for results {shown}, and could forge a verdict; run `chmod o-w` on it, and \
-                         delete the files in it"
+                        "all users can write to the results directory {shown}, and could forge a verdict; \
+                         run `chmod o-w` on it, and delete the files in it"
                     )));
                 }
                 if let Some(parent) = unsafe_ancestor(directory) {
                     return Err(AuditError::Usage(format!(
-                        "another user may have put the folder for results {shown} into {}, to forge a verdict; use another folder",
+                        "another user may have put the results directory {shown} into {}, to forge a verdict; use \
+                         another directory",
                         escaped_path(&parent)
                     )));
                 }
@@ -103,7 +104,7 @@ impl ResultStorage {
             ArchivePath::Object(object) if !object.url.is_web() => Target::Objects(object.url.clone()),
             _ => {
                 return Err(AuditError::Usage(format!(
-                    "results cannot be stored at {place}; give a folder or a URL like s3://BUCKET/FOLDER"
+                    "results cannot be stored at {place}; give a directory or a URL such as s3://BUCKET/DIRECTORY"
                 )));
             }
         };
@@ -118,7 +119,7 @@ impl ResultStorage {
         }
         tempfile::tempfile_in(self.files.path()).map(drop).map_err(|error| {
             let directory = escaped_path(self.files.path());
-            let message = format!("failed to write to the folder for results {directory}: {error}");
+            let message = format!("failed to write to the results directory {directory}: {error}");
             match error.kind() {
                 io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => AuditError::Usage(message),
                 _ => AuditError::InputOutput(message),

@@ -15,60 +15,142 @@ use super::values::{duration, parse_partition};
 use super::{CheckArgs, FailOn, ReadArgs, ReportArgs, SearchArgs};
 use crate::cli::terminal::exit::CliError;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Check that a cluster can be restored, and print the restore steps
+  veritar audit /backups --passphrase-file pw
+  # Check every night, and read only the archives that are new
+  veritar audit /backups --max-age 30h --results /var/lib/veritar --no-steps
+
+Exit codes: 0 ready, 1 not ready, 3 undecided, 4 if an archive or a stored
+result could not be read.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Audit {
-    /// Archives, folders of archives, or JSON reports by `veritar audit` or `veritar verify`
+    /// Archives, directories or JSON reports
+    ///
+    /// Directories are searched at any depth. The JSON reports are those of `veritar audit` and `veritar verify`.
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) paths: Vec<ArchivePath>,
     #[command(flatten)]
     pub(crate) search: SearchArgs,
-    /// Parts that each cluster must have: swarm, ucp, dtr, images, separated by commas [default: every part up to the
-    /// last one that has a backup]
-    #[arg(long, value_name = "PARTS", value_delimiter = ',')]
+    /// Parts that each cluster must have
+    ///
+    /// Separate several parts with commas. By default, a cluster needs all parts up to the last one that has a backup,
+    /// in the order swarm, ucp, dtr, images.
+    #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = "Requirements", hide_short_help = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
     pub(crate) selection: SelectionArgs,
-    /// Maximum age of the newest backups, such as 26h or 8d; a number alone means days
-    #[arg(long, value_name = "AGE", value_parser = duration)]
+    /// Maximum age of the newest backups
+    ///
+    /// Give a duration such as 26h or 8d. A number without a unit means days.
+    ///
+    /// Use `veritar audit --max-age` for the backups of a Swarm, UCP or DTR cluster, which must also fit together. For
+    /// all other backups, use `veritar verify DIRECTORY --max-age`, which reads each archive. `veritar status
+    /// --max-age` is the quickest check, because it relies on the receipts of `veritar backup` instead of reading the
+    /// archives.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) max_age: Option<Duration>,
-    /// Maximum time between the backups of the parts, such as 12h or 8d; a number alone means days [default: 24h]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    /// Maximum time between the backups of the parts
+    ///
+    /// Give a duration such as 12h or 8d. A number without a unit means days. The default is 24h.
+    #[arg(
+        long,
+        value_name = "DURATION",
+        value_parser = duration,
+        help_heading = "Requirements",
+        hide_short_help = true
+    )]
     pub(crate) max_distance: Option<Duration>,
-    /// History or JSON report of `veritar rehearse` (repeatable). The report shows how long the last restore of each
-    /// part took, and warns of parts without one
-    #[arg(long, value_name = "FILE")]
+    /// History or JSON report of `veritar rehearse`
+    ///
+    /// The audit shows how long the last restore of each part took, and warns about parts that were never rehearsed.
+    /// This option can be repeated.
+    #[arg(long, value_name = "FILE", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) rehearsals: Vec<PathBuf>,
-    /// Maximum age of the last rehearsal, such as 8d or 4w; a number alone means days [default: 31d]
-    #[arg(long, value_name = "AGE", value_parser = duration, requires = "rehearsals")]
+    /// Maximum age of the last rehearsal
+    ///
+    /// Give a duration such as 8d or 4w. A number without a unit means days. The default is 31d.
+    #[arg(
+        long,
+        value_name = "DURATION",
+        value_parser = duration,
+        requires = "rehearsals",
+        help_heading = "Requirements",
+        hide_short_help = true
+    )]
     pub(crate) max_rehearsal_age: Option<Duration>,
-    /// Version to restore to, such as ucp=3.4.5 (repeatable)
-    #[arg(long, value_name = "PART=VERSION")]
+    /// Version to restore to, such as ucp=3.4.5
+    ///
+    /// This option can be repeated.
+    #[arg(long, value_name = "PART=VERSION", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) target_version: Vec<String>,
-    /// Folder for the results, or a URL such as s3://BUCKET/FOLDER. Archives that passed and have not changed since are
-    /// not read again for a week
-    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath, value_parser = path_parser())]
+    /// Store results here, and reuse them
+    ///
+    /// Give a directory, or a URL such as `s3://BUCKET/DIRECTORY`. An archive that has passed is not read again for a
+    /// week, unless it changes.
+    #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, value_parser = path_parser())]
     pub(crate) results: Option<ArchivePath>,
-    /// Verify a share of the archives first, such as 2/8, then those that no other run verifies, and store the results.
-    /// A run with --merge judges all. The exit code is 0 whatever the archives are like, and 4 if one cannot be read
-    #[arg(long, value_name = "N/M", value_parser = parse_partition, requires = "results", conflicts_with_all = ["report", "sign_key"])]
+    /// Verify share N of M of the archives, such as 2/8
+    ///
+    /// The run verifies its own share first, then any archives that no other run has taken. It stores the results but
+    /// gives no verdict; run with --merge to get one. The exit code is 0 even if archives are damaged, and 4 if an
+    /// archive cannot be read.
+    #[arg(
+        long,
+        value_name = "N/M",
+        value_parser = parse_partition,
+        requires = "results",
+        conflicts_with_all = ["report", "sign_key"],
+        help_heading = "Audits on several machines",
+        hide_short_help = true
+    )]
     pub(crate) partition: Option<Partition>,
-    /// Leave unreadable archives and folders to the verdict: a cluster would start a container that fails again and
-    /// again
+    /// Exit with 0 even if archives or directories cannot be read
+    ///
+    /// The merging run reports them. Otherwise, the cluster would restart the failed container again and again.
     #[arg(long, requires = "partition", hide = true)]
     pub(crate) in_job: bool,
-    /// Verify nothing, and judge by the results of other runs. The exit code is 4 as long as any is missing
-    #[arg(long, requires = "results", conflicts_with = "partition")]
+    /// Give the verdict from the results of other runs
+    ///
+    /// No archive is read. The exit code is 4 while any result is missing.
+    #[arg(
+        long,
+        requires = "results",
+        conflicts_with = "partition",
+        help_heading = "Audits on several machines",
+        hide_short_help = true
+    )]
     pub(crate) merge: bool,
-    /// Wait until all results are there, but not longer than this, such as 12h; a number alone means days
-    #[arg(long = "merge-timeout", alias = "wait", value_name = "TIME", value_parser = duration, requires = "merge")]
+    /// Wait this long for missing results, such as 12h
+    ///
+    /// The merge starts as soon as every archive has a result. A number without a unit means days.
+    #[arg(
+        long = "merge-timeout",
+        alias = "wait",
+        value_name = "DURATION",
+        value_parser = duration,
+        requires = "merge",
+        help_heading = "Audits on several machines",
+        hide_short_help = true
+    )]
     pub(crate) wait: Option<Duration>,
-    /// Date of the restore, as for `verify` [default: now]
-    #[arg(long, value_name = "DATE")]
+    /// Date of the planned restore
+    ///
+    /// Give a date such as 2027-03-01, or a time such as 2027-03-01T08:00:00Z. Certificates and the age of the backups
+    /// are checked for that date. The default is now.
+    #[arg(long, value_name = "DATE", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) at: Option<String>,
-    /// Omit the restore steps from the text report
+    /// Omit the restore steps
+    ///
+    /// This applies to the text report. JSON and HTML reports always contain the steps.
     #[arg(long)]
     pub(crate) no_steps: bool,
-    /// Also explain warnings on a terminal
+    /// Explain warnings, and list all ignored archives
+    ///
+    /// Text that is not written to a terminal always contains these details.
     #[arg(long, short)]
     pub(crate) verbose: bool,
     #[command(flatten)]

@@ -12,11 +12,16 @@ use crate::cli::terminal::output;
 /// Options of all commands that are about the backups of several clusters and hosts.
 #[derive(Debug, Default, ClapArgs)]
 pub(crate) struct SelectionArgs {
-    /// Only the backups of this cluster, node, host or series (repeatable). The start of an identifier is enough
+    /// Select a cluster, node, host or series
+    ///
+    /// Only its backups are used. The start of a cluster identifier is enough. This option can be repeated.
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Vec<String>,
-    /// Leave out the backups of a cluster, node, host or series, such as one that no longer exists (repeatable)
-    #[arg(long = "ignore-cluster", alias = "ignore", value_name = "NAME")]
+    /// Leave out a cluster, node, host or series
+    ///
+    /// Use this for a cluster that no longer exists. A name that matches no backup causes a warning. This option can be
+    /// repeated.
+    #[arg(long = "ignore-cluster", alias = "ignore", value_name = "NAME", hide_short_help = true)]
     pub(crate) ignore: Vec<String>,
 }
 
@@ -44,7 +49,7 @@ impl SelectionArgs {
         }
         match unknown(&self.cluster) {
             Some(name) => Err(CliError::Usage(format!(
-                "--cluster {name}: no backup is of a cluster, node, host or series with this name; without it, the report names all"
+                "--cluster {name} matches no cluster, node, host or series; run without this option to see their names"
             ))),
             None => Ok(()),
         }

@@ -37,36 +37,58 @@ use crate::cli::terminal::signals::Signals;
 /// The number of earlier runs whose recovery times are shown.
 const SHOWN_RUNS: usize = 5;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Restore the newest backups in a directory into temporary servers
+  sudo veritar rehearse /backups --passphrase-file pw
+  # Fail if the restore is too slow, and record the result for audits
+  sudo veritar rehearse /backups --max-duration 15m --history rehearsals.jsonl";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct RehearseArgs {
-    /// Archives to restore. A folder stands for the newest archive of each series in it. Receipts name the series;
-    /// without them, the names of its archives differ only in dates and numbers
+    /// Archives to restore, or directories
+    ///
+    /// From a directory, the newest archive of each series is restored. Archives form a series if their receipts name
+    /// the same series or, without receipts, if their names differ only in dates and numbers.
     #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
-    /// Folder for the restored data, which is removed at the end. It needs as much space as the content of the archives
-    /// [default: TMPDIR, or /var/tmp]
-    #[arg(long, value_name = "FOLDER", env = "VERITAR_WORK_DIR")]
+    /// Directory for the restored data
+    ///
+    /// The data needs as much space as the content of the archives, and is deleted at the end. The default is TMPDIR,
+    /// or /var/tmp if that is not set.
+    #[arg(long, value_name = "DIRECTORY", env = "VERITAR_WORK_DIR")]
     work_dir: Option<PathBuf>,
-    /// Engine to restore Swarm backups with, instead of the installed ones (repeatable). Of several, the one with the
-    /// version that wrote the backup is used
-    #[arg(long, value_name = "PROGRAM")]
+    /// Docker engine that restores Swarm backups
+    ///
+    /// By default, the installed engines are used. If you repeat this option, veritar chooses the engine whose version
+    /// wrote the backup.
+    #[arg(long, value_name = "PROGRAM", hide_short_help = true)]
     dockerd: Vec<PathBuf>,
-    /// Also run UCP's own restore in a new Swarm, with its images on this machine. Its containers run as root, but
-    /// without a network
-    #[arg(long)]
+    /// Also run UCP's own restore in a new Swarm
+    ///
+    /// The images of UCP must be on this machine. Its containers run as root, but without a network.
+    #[arg(long, hide_short_help = true)]
     with_ucp: bool,
-    /// Exit with 1 if the restore takes longer, such as 90s, 15m or 2h
-    #[arg(long, value_name = "TIME", value_parser = values::duration)]
+    /// Fail if the restore takes longer than this
+    ///
+    /// Give a duration such as 90s, 15m or 2h. A number without a unit means days. A slower restore gives exit code 1.
+    #[arg(long, value_name = "DURATION", value_parser = values::duration)]
     max_duration: Option<Duration>,
-    /// File that each run adds a line to: its JSON report. Earlier recovery times are shown, and `veritar audit
-    /// --rehearsals` reads it, too
+    /// Append the result to this file
+    ///
+    /// Each run adds its JSON report as one line, and shows the recovery times of earlier runs. `veritar audit
+    /// --rehearsals` also reads this file.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: ReportFormat,
-    /// Also write a report to a file: text=PATH or json=PATH (repeatable). Only an earlier report is replaced
-    #[arg(long, value_name = "FORMAT=PATH")]
+    /// Also write a report to a file
+    ///
+    /// Give text=PATH, json=PATH or jsonl=PATH. veritar only overwrites an empty file or one of its own reports. This
+    /// option can be repeated.
+    #[arg(long, value_name = "FORMAT=PATH", hide_short_help = true)]
     report: Vec<String>,
     #[command(flatten)]
     selection: SelectionArgs,
@@ -128,7 +150,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         archives.iter().map(not_possible).collect()
     };
     if let Some(signal) = signal {
-        output::print_error("cancelled; everything that was restored is removed");
+        output::print_error("cancelled; the restored data was deleted");
         return Ok(Exit::Signal(signal));
     }
 
@@ -147,7 +169,7 @@ fn check_arguments(args: &RehearseArgs) -> Result<(), CliError> {
         return Err(CliError::Usage("a rehearsal reads the archive twice, so it cannot be standard input".to_owned()));
     }
     if !args.reading.inside.is_empty() {
-        let message = "--inside cannot be rehearsed; write the inner archive to a file with `veritar cat` first";
+        let message = "a rehearsal cannot use --inside; write the inner archive to a file with `veritar cat` first";
         return Err(CliError::Usage(message.to_owned()));
     }
     Ok(())
@@ -159,7 +181,7 @@ fn warn_if_unit_is_missing(max_duration: Option<Duration>) {
     {
         let allowed = human_duration(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
         output::print_warning(&format!(
-            "--max-duration allows {allowed}; a limit in minutes has the unit m, such as 15m"
+            "--max-duration allows {allowed}; for a limit in minutes, add the unit m, as in 15m"
         ));
     }
 }
@@ -218,7 +240,8 @@ fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
             && last.is_undated
         {
             output::print_warning(&format!(
-                "{} is the newest of {} by the times of the files, which a copy may have changed; name another archive to restore that",
+                "{} was chosen as the newest of {} archives by its modification time, which copying may have changed; \
+                 to restore another archive, give its path",
                 last.archive,
                 series.len()
             ));
@@ -239,7 +262,7 @@ fn clean_up(parent: &Path) -> Result<(), CliError> {
     if !parent.is_dir() {
         let parent = escaped_path(parent);
         return Err(CliError::Usage(format!(
-            "the work directory {parent} does not exist; create it, or set --work-dir to another folder"
+            "the work directory {parent} does not exist; create it, or set --work-dir to another directory"
         )));
     }
     let removed = WorkDir::remove_abandoned(parent).map_err(|error| {
@@ -247,7 +270,7 @@ fn clean_up(parent: &Path) -> Result<(), CliError> {
         CliError::InputOutput(format!("failed to remove what an earlier run left in {parent}: {error}"))
     })?;
     for path in removed {
-        output::print_warning(&format!("removed {}, which a killed run had left", escaped_path(&path)));
+        output::print_warning(&format!("removed {}, which a killed run had left behind", escaped_path(&path)));
     }
     Ok(())
 }
@@ -341,7 +364,10 @@ fn verified_archive<'a>(
     let error = match &verified.outcomes {
         Ok(_) if path.is_directory() => {
             let mut rehearsal = Rehearsal::new(&name, "folder");
-            rehearsal.add(&code::REHEARSE_UNSUPPORTED, "it is the data folder of a program; rehearse a backup of it");
+            rehearsal.add(
+                &code::REHEARSE_UNSUPPORTED,
+                "this is the data directory of a program; rehearse a backup of it instead",
+            );
             return Err(Box::new(rehearsal));
         }
         Ok(outcomes) => match outcomes.last() {
@@ -360,7 +386,7 @@ fn check_duration(run: &mut RehearsalRun, limit: Option<Duration>) {
         && let Some(last) = run.rehearsals.last_mut()
     {
         let (time, limit) = (time.as_secs_f64(), limit.as_secs_f64());
-        let message = format!("the restore took {time:.1} seconds, and {limit} are allowed");
+        let message = format!("the restore took {time:.1} seconds, but the limit is {limit} seconds");
         last.add(&code::REHEARSE_TOO_SLOW, message);
     }
 }

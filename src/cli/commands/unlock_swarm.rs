@@ -22,12 +22,27 @@ const KEY_FILES: [&str; 3] = ["certificates/swarm-node.key", "swarm/certificates
 /// The maximum size of a key file.
 const MAX_BYTES: u64 = 1 << 20;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Unlock a restored Swarm directory while Docker is stopped
+  veritar unlock-swarm /var/lib/docker/swarm --unlock-key-file unlock-key
+  # Try two keys, if you do not know which was valid for the backup
+  veritar unlock-swarm swarm-node.key --unlock-key-file a --unlock-key-file b
+
+Exit codes: 1 if the key file is damaged, 2 if the unlock key is missing or
+wrong, 3 if the key file uses an unknown encryption.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct UnlockSwarm {
-    /// The restored Swarm directory, such as /var/lib/docker/swarm, or its swarm-node.key
+    /// Restored Swarm directory, or its swarm-node.key
+    ///
+    /// The directory is usually /var/lib/docker/swarm.
     #[arg(value_name = "DIRECTORY|KEY_FILE")]
     pub(crate) path: PathBuf,
-    /// File with the unlock key, SWMKEY-1-… (repeatable; each is tried)
+    /// File with the unlock key, SWMKEY-1-…
+    ///
+    /// If you repeat this option, each key is tried.
     #[arg(long, value_name = "FILE", env = "VERITAR_UNLOCK_KEY_FILE")]
     pub(crate) unlock_key_file: Vec<PathBuf>,
 }
@@ -62,7 +77,7 @@ pub(crate) fn run(args: &UnlockSwarm) -> Result<Exit, CliError> {
             )));
         }
         Err(UnlockError::Unsupported) => {
-            output::print_error(&format!("unknown encryption of {shown}; check for a newer version of veritar"));
+            output::print_error(&format!("{shown} uses an unknown encryption; check for a newer version of veritar"));
             return Ok(Exit::Inconclusive);
         }
     };
@@ -129,7 +144,7 @@ fn replace(path: &Path, old: &File, old_content: &Secret, unlocked: &Secret) -> 
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(directory).and_then(|directory| directory.sync_all()).map_err(|error| {
         let directory = escaped_path(directory);
-        CliError::InputOutput(format!("key file is unlocked, but failed to sync {directory}: {error}; run `sync`"))
+        CliError::InputOutput(format!("the key file is unlocked, but failed to sync {directory}: {error}; run `sync`"))
     })?;
     Ok(kept)
 }

@@ -213,7 +213,7 @@ pub(crate) fn run_partition(
     results: &Arc<Results>,
 ) -> Result<Exit, CliError> {
     if args.paths.iter().any(ArchivePath::is_standard_input) {
-        return Err(CliError::Usage("standard input cannot be shared; give files or folders".to_owned()));
+        return Err(CliError::Usage("--partition cannot read standard input; give files or directories".to_owned()));
     }
     let signals = Signals::register_for_reading()?;
     let mut found = search::prepare(&args.search, &args.paths, &options.rules)?;
@@ -279,11 +279,11 @@ fn write_partition_summary(summary: &Summary, found: usize) -> std::io::Result<(
     }
     let skipped = found.saturating_sub(summary.archives());
     if skipped > 0 {
-        line.push_str(&format!("; {skipped} skipped (result exists, or another run verifies it)"));
+        line.push_str(&format!("; {skipped} skipped (already verified, or taken by another run)"));
     }
 
     let mut out = output::standard();
-    writeln!(out, "{line}; no verdict yet, run --merge")?;
+    writeln!(out, "{line}; run with --merge to get the verdict")?;
     out.flush()
 }
 

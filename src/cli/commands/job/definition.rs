@@ -124,12 +124,12 @@ impl Handling {
         if let Some(shown) = url(argument) {
             let typed = argument.value.as_deref().and_then(OsStr::to_str).unwrap_or_default();
             let has_secret = shown.is_ok_and(|shown| omits_secret(&shown, typed));
-            let reason = "its URL has a password or signature, which everyone who may see the job could read";
+            let reason = "its URL contains a password or signature, which anyone who can see the job could read";
             return if has_secret { Self::Refuse(reason) } else { Self::Both };
         }
         match argument.id.as_str() {
             "paths" if argument.value.as_deref().is_some_and(|path| path == "-") => {
-                Self::Refuse("name files or folders on a shared disk")
+                Self::Refuse("give files or directories on a shared disk")
             }
             "paths" => Self::Shared { is_written: false },
             "results" => Self::Shared { is_written: true },
@@ -142,9 +142,9 @@ impl Handling {
             "sign_key" | "rehearsals" => Self::File(NeededBy::Merge),
             "format" | "max_rehearsal_age" | "no_steps" | "verbose" => Self::Merge,
             "passphrase_fd" | "passphrase_command" | "passphrase_credential" => {
-                Self::Refuse("use --passphrase-file, whose file becomes a secret of the cluster")
+                Self::Refuse("use --passphrase-file, which stores the file as a secret in the cluster")
             }
-            "rules_path" => Self::Refuse("set VERITAR_RULES_PATH to nothing, and name the rule files with --rules"),
+            "rules_path" => Self::Refuse("leave VERITAR_RULES_PATH empty, and give the rule files with --rules"),
             "report" => Self::Refuse("use --format, and redirect the output of the job"),
             "partition" | "in_job" | "merge" | "wait" => Self::Refuse("the job sets it"),
             _ => Self::Both,
@@ -184,8 +184,8 @@ impl Definition {
         let verifying = options::verify_options(&audit.typed.checks, &audit.typed.reading, audit.typed.at.as_deref())?;
         audit_options(&audit.typed, &verifying)?;
         if audit.typed.results.is_none() {
-            let message =
-                "--results is missing: a folder on a shared disk or a URL, where the containers store what they find";
+            let message = "--results is missing; give a URL or a directory on a shared disk, where the \
+                           containers store their results";
             return Err(CliError::Usage(message.to_owned()));
         }
         let mut definition = Self { verify: vec!["audit".to_owned(), "--in-job".to_owned()], ..Self::default() };
@@ -218,7 +218,8 @@ impl Definition {
         let has_secret = |value: &str| value.contains("://") && value.contains(['@', '?']);
         if let Some((name, _)) = settings.iter().find(|(_, value)| has_secret(value)) {
             let message = format!(
-                "{name} has a password or signature, which everyone who may see the job could read; leave it out"
+                "{name} contains a password or signature, which anyone who can see the job could read; remove it from \
+                 the URL"
             );
             return Err(CliError::Usage(message));
         }
@@ -270,8 +271,8 @@ impl Definition {
         for (name, path) in options::extended_files(rules, limits)? {
             if !name.bytes().all(is_plain) {
                 let message = format!(
-                    "a job cannot use rules that extend {}; copy that file into the folder of the rules, with a name of letters, \
-                     digits, dots and hyphens",
+                    "a job cannot use rules that extend {}; copy that file into the directory of the rules, and use \
+                     only letters, digits, dots and hyphens in its name",
                     escaped_path(Path::new(&name))
                 );
                 return Err(CliError::Usage(message));

@@ -53,10 +53,13 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     });
 
     let mut text = format!(
-        "# {name} verifies the archives. {name}-verdict waits for the results and judges them: kubectl logs --follow job/{name}-verdict\n"
+        "# {name} verifies the archives. {name}-verdict merges the results. To see the verdict: kubectl logs --follow \
+         job/{name}-verdict\n"
     );
     if !claims.is_empty() {
-        text.push_str("# The PersistentVolumeClaims must exist, and the one for the results allow ReadWriteMany.\n");
+        text.push_str(
+            "# The PersistentVolumeClaims must exist, and the one for the results must allow ReadWriteMany.\n",
+        );
     }
     if !definition.files.is_empty() {
         let files =
@@ -173,12 +176,12 @@ fn claims(definition: &Definition) -> Result<BTreeMap<String, &str>, CliError> {
         let name = name.trim_matches('-').to_owned();
         if name.is_empty() || name.len() > MAX_VOLUME_NAME {
             let message =
-                format!("{directory:?} gives no valid name for a volume; mount it at another place with a short name");
+                format!("no valid volume name can be derived from {directory:?}; mount it at another, short path");
             return Err(CliError::Usage(message));
         }
         if let Some(other) = claims.insert(name.clone(), directory.as_str()) {
             let message = format!(
-                "{other:?} and {directory:?} would both be the volume {name}; mount one of them at another place"
+                "{other:?} and {directory:?} would both get the volume name {name}; mount one of them at another path"
             );
             return Err(CliError::Usage(message));
         }

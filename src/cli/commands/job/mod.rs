@@ -14,7 +14,7 @@ use std::ffi::OsString;
 use std::io::Write as _;
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args as ClapArgs, Command, FromArgMatches, Subcommand};
+use clap::{ArgMatches, Args as ClapArgs, Command, FromArgMatches, Id, Subcommand};
 
 use crate::cli::args::audit::Audit;
 use crate::cli::args::values;
@@ -25,7 +25,36 @@ use definition::Definition;
 /// The maximum length of a job name. Longer names would not fit into the names of secrets and containers.
 const MAX_NAME: usize = 32;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Run an audit on the nodes of a Docker Swarm
+  veritar job swarm /mnt/backups --results /mnt/results > audit.sh
+  bash audit.sh
+  # Run an audit in a Kubernetes cluster
+  veritar job kubernetes /mnt/backups --results /mnt/results > audit.yaml
+  kubectl apply --filename audit.yaml";
+
+const SWARM_EXAMPLES: &str = "\
+Examples:
+  # Run an audit on the nodes of a Docker Swarm
+  veritar job swarm /mnt/backups --results /mnt/results > audit.sh
+  bash audit.sh
+  # Use eight containers
+  veritar job swarm /mnt/backups --results /mnt/results --workers 8 > audit.sh";
+
+const KUBERNETES_EXAMPLES: &str = "\
+Examples:
+  # Run an audit in a Kubernetes cluster
+  veritar job kubernetes /mnt/backups --results /mnt/results > audit.yaml
+  kubectl apply --filename audit.yaml
+  # Print CronJobs that run the audit every night
+  veritar job kubernetes /mnt/backups --results /mnt/results --schedule @daily";
+
+/// The options of `audit` that the short help of a job shows.
+const COMMON_AUDIT_OPTIONS: [&str; 5] = ["paths", "results", "max_age", "passphrase_file", "unlock_key_file"];
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Job {
     #[command(subcommand)]
     cluster: Cluster,
@@ -33,37 +62,78 @@ pub(crate) struct Job {
 
 #[derive(Debug, Subcommand)]
 enum Cluster {
-    /// Print a shell script that runs the audit as a job of a Docker Swarm, with the options of `audit`
+    /// Print a script that runs an audit on Docker Swarm
     ///
-    /// Run it on a manager: `veritar job swarm … >audit.sh && bash audit.sh`. Its exit code is that of the audit, and 4
-    /// if the job cannot run.
+    /// This command accepts the options of `veritar audit`. Run the script with bash on a manager. The script exits
+    /// with the exit code of the audit, or with 4 if the job cannot run.
+    #[command(after_help = SWARM_EXAMPLES)]
     Swarm(JobArgs),
-    /// Print an Indexed Job for Kubernetes that verifies the archives, and a Job that judges them, with the options of
-    /// `audit`
+    /// Print a manifest that runs an audit on Kubernetes
     ///
-    /// Apply it with `veritar job kubernetes … | kubectl apply --filename -`.
+    /// This command accepts the options of `veritar audit`. The manifest defines an Indexed Job that verifies the
+    /// archives, and a second Job that merges their results into a verdict.
+    #[command(after_help = KUBERNETES_EXAMPLES)]
     Kubernetes(KubernetesArgs),
 }
 
 #[derive(Debug, ClapArgs)]
 struct JobArgs {
-    /// Name of the job: lower-case letters, digits and hyphens
-    #[arg(long, value_name = "NAME", default_value = "veritar-audit", value_parser = name, help_heading = "Job")]
+    /// Name of the job
+    ///
+    /// Use lower-case letters, digits and hyphens.
+    #[arg(
+        long,
+        value_name = "NAME",
+        default_value = "veritar-audit",
+        value_parser = name,
+        help_heading = "Job",
+        hide_short_help = true
+    )]
     name: String,
-    /// Number of containers that verify archives at the same time
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..), help_heading = "Job")]
+    /// Number of containers that verify archives
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 4,
+        value_parser = clap::value_parser!(u16).range(1..),
+        help_heading = "Job"
+    )]
     workers: u16,
-    /// Image with veritar, which all machines can pull or have already
-    #[arg(long, value_name = "IMAGE", default_value = concat!("veritar:", env!("CARGO_PKG_VERSION")), help_heading = "Job")]
+    /// Container image with veritar
+    ///
+    /// Every machine must have this image, or be able to pull it.
+    #[arg(
+        long,
+        value_name = "IMAGE",
+        default_value = concat!("veritar:", env!("CARGO_PKG_VERSION")),
+        help_heading = "Job"
+    )]
     image: String,
-    /// Memory of each container
-    #[arg(long, value_name = "BYTES", default_value = "1G", value_parser = bytes, help_heading = "Job")]
+    /// Memory limit of each container
+    #[arg(
+        long,
+        value_name = "BYTES",
+        default_value = "1G",
+        value_parser = bytes,
+        help_heading = "Job",
+        hide_short_help = true
+    )]
     memory: u64,
-    /// Processors of each container [default: all]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..), help_heading = "Job")]
+    /// Processor limit of each container
+    ///
+    /// By default, a container may use all processors.
+    #[arg(
+        long,
+        value_name = "N",
+        value_parser = clap::value_parser!(u16).range(1..),
+        help_heading = "Job",
+        hide_short_help = true
+    )]
     cpus: Option<u16>,
-    /// User ID in the containers. This user must be able to read the archives and to write the results
-    #[arg(long, value_name = "UID", default_value_t = 65532, help_heading = "Job")]
+    /// User ID in the containers
+    ///
+    /// This user must be able to read the archives and to write the results.
+    #[arg(long, value_name = "UID", default_value_t = 65532, help_heading = "Job", hide_short_help = true)]
     user: u32,
     #[command(flatten)]
     audit: AuditLine,
@@ -71,7 +141,9 @@ struct JobArgs {
 
 #[derive(Debug, ClapArgs)]
 struct KubernetesArgs {
-    /// Run it at these times, such as "17 2 * * *": prints CronJobs
+    /// Print CronJobs with this schedule
+    ///
+    /// For example, "17 2 * * *" runs the audit at 02:17 each night.
     #[arg(long, value_name = "CRON", value_parser = schedule::checked, help_heading = "Job")]
     schedule: Option<String>,
     #[command(flatten)]
@@ -115,9 +187,16 @@ struct AuditArgument {
 
 impl ClapArgs for AuditLine {
     fn augment_args(command: Command) -> Command {
+        let job_options: Vec<Id> = command.get_arguments().map(|option| option.get_id().clone()).collect();
         Audit::augment_args(command).mut_args(|option| {
-            let is_hidden = option.is_hide_set() || definition::is_refused(option.get_id().as_str());
-            option.hide(is_hidden)
+            if job_options.contains(option.get_id()) {
+                return option;
+            }
+
+            let id = option.get_id().as_str();
+            let is_hidden = option.is_hide_set() || definition::is_refused(id);
+            let is_common = COMMON_AUDIT_OPTIONS.contains(&id);
+            option.hide(is_hidden).hide_short_help(!is_common)
         })
     }
 

@@ -40,15 +40,15 @@ pub(super) fn script(job: &JobArgs, definition: &Definition) -> String {
 
     format!(
         "#!/bin/bash\n\
-         # Verifies archives on the nodes of a swarm, and judges the results. Run it on a manager.\n\
-         # The exit code is that of the audit, and 4 if the job cannot run.\n\
-         # The folders must be on a shared disk, at the same place on all nodes, and open to user {user}.\n\
-         # A task whose node is lost runs elsewhere after `docker node rm --force NODE`.\n\
+         # Verifies archives on the nodes of a Swarm, and merges the results into a verdict. Run it on a manager.\n\
+         # The exit code is that of the audit, or 4 if the job cannot run.\n\
+         # The directories must be on a shared disk, at the same path on all nodes, and usable by user {user}.\n\
+         # If a node is lost, run `docker node rm --force NODE` to move its task to another node.\n\
          name={name}\n\
          secrets='{}'\n\
          create_secrets() {{\n  :\n{create}}}\n\
          verify() {{\n  {verify}\n}}\n\
-         judge() {{\n  {merge}\n}}\n\
+         merge() {{\n  {merge}\n}}\n\
          {STEPS}",
         secrets.join(" ")
     )

@@ -2,7 +2,7 @@ set -eEu
 # Docker prints its own errors. Its exit code 1 is replaced, because 1 means "not ready" for an audit.
 trap 'exit 4' ERR
 
-# Whether tasks of service $1 may still end. Shows each of their errors once.
+# Succeeds if service $1 has unfinished tasks. Prints each of their errors once.
 shown=
 failures=0
 is_running() {
@@ -14,19 +14,19 @@ is_running() {
   fi
   failures=0
   while IFS='|' read -r _ error; do
-    # Docker puts it into quotation marks.
+    # Docker puts the error in quotation marks.
     error=${error#\"} error=${error%\"}
-    # A verdict other than "ready" is no error of the job.
+    # A verdict other than "ready" is not an error of the job.
     [[ $1 != "$name-verdict" || $error != 'task: non-zero exit ('[1-4]')' ]] || continue
     [[ -z $error || $shown == *"$error"* ]] || { shown+=$error; echo "$1: $error" >&2; }
   done <<<"$states"
-  # Another node may become free.
+  # A task without a suitable node gets ten minutes, because another node may become free.
   [ $SECONDS -lt 600 ] || ended+='|Pending.*no suitable node'
-  # Invalid options, with exit code 2, stay invalid.
+  # Exit code 2 means invalid options, which a restart cannot fix.
   [ -z "$states" ] || { [[ $states != *'exit (2)'* ]] && grep -Eqv "^($ended)" <<<"$states"; }
 }
 
-# The same, but also true between a task that failed and its successor.
+# Like is_running, but also succeeds in the pause before a failed task is restarted.
 is_active() {
   is_running "$1" || { sleep 2; is_running "$1"; }
 }
@@ -37,7 +37,7 @@ wait_for() {
   while [ $SECONDS -lt $end ] && is_active "$1"; do sleep 1; done
 }
 
-# What this run has created. Another one may use the same names.
+# Only what this run has created is removed, because another run may use the same names.
 own_services=
 own_secrets=
 remove() {
@@ -57,24 +57,24 @@ create_secret() {
 for service in "$name" "$name-verdict"; do
   id=$(docker service inspect --format='{{.ID}}' "$service" 2>/dev/null) || continue
   if is_active "$service"; then
-    echo "$service is running already: wait for its end, stop it with \`docker service rm $service\`, or use another --name" >&2
+    echo "$service is already running; wait until it ends, stop it with \`docker service rm $service\`, or use another --name" >&2
     exit 4
   fi
-  # A run that was killed has left it.
+  # The service is left over from a run that was killed.
   docker service rm "$id" >/dev/null 2>&1 || true
 done
 trap remove EXIT
 create_secrets
-# Of two runs that start at the same moment, one ends here, because each service has a name of its own.
+# If two runs start at the same time, one of them fails here, because service names must be unique.
 own_services=$(verify)
-# Also those that a killed run has left.
+# From now on, this run also removes the secrets that a killed run left behind.
 own_secrets=$secrets
 wait_for "$name" 43200
 if [ -n "$shown" ]; then
-  # What the containers say about their errors. A lost node does not answer.
+  # Show the error output of the containers. The timeout is needed because a lost node does not answer.
   timeout 20 docker service logs --raw "$name" 2>&1 >/dev/null | sort -u | head -n 20 >&2 || true
 fi
-own_services+=" $(judge)"
+own_services+=" $(merge)"
 wait_for "$name-verdict" 3600
 task=$(docker service ps "$name-verdict" --no-trunc --quiet)
 result=$(docker inspect --type=task --format='{{.Status.State}} {{.Status.ContainerStatus.ExitCode}}' "$task")

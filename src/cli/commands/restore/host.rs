@@ -20,26 +20,28 @@ pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), St
         return Ok(());
     }
     let output = Command::new("docker").args(["info", "--format", "{{json .}}"]).output();
-    let output = output.map_err(|error| format!("`docker` does not run ({error}); install the engine first"))?;
+    let output = output.map_err(|error| format!("failed to run `docker` ({error}); install Docker Engine first"))?;
     let info: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     if !output.status.success() || info.get("DockerRootDir").is_none() {
         // Newer clients include the reason in their JSON output.
         let reason = info.pointer("/ServerErrors/0").and_then(Value::as_str).map(str::to_owned);
         let reason = reason.unwrap_or_else(|| String::from_utf8_lossy(&output.stderr).trim().to_owned());
-        return Err(format!("the engine does not answer; start it first: {}", escaped_message(&reason)));
+        return Err(format!("the Docker engine does not answer ({}); start it first", escaped_message(&reason)));
     }
     match info.pointer("/Swarm/LocalNodeState").and_then(Value::as_str) {
         Some("inactive" | "") | None => {}
         Some(state) => {
             return Err(format!(
-                "this machine has something to lose: it is part of a Swarm ({}); take another machine, or give that Swarm up with `docker swarm leave --force`",
+                "this machine is part of a Swarm ({}), which the restore would replace; use another machine, or leave \
+                 that Swarm with `docker swarm leave --force`",
                 escaped_message(state)
             ));
         }
     }
     match info.get("ContainersRunning").and_then(Value::as_u64) {
         Some(count) if count > 0 => Err(format!(
-            "this machine has something to lose: {count} containers run, and would be stopped; stop them first"
+            "the restore would stop the running containers on this machine ({count} in all); stop them first, or use \
+             another machine"
         )),
         _ => check_address(set.manager_address(records)),
     }
@@ -52,7 +54,7 @@ fn check_address(address: Option<&str>) -> Result<(), String> {
     match UdpSocket::bind((address, 0)) {
         Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => Err(format!(
             "this machine does not have the address of the old manager, {address}, which the Swarm keeps; add it with \
-             `ip addr add {address}/32 dev INTERFACE`, and see that the other nodes reach it here"
+             `ip addr add {address}/32 dev INTERFACE`, and make sure that the other nodes can reach it"
         )),
         _ => Ok(()),
     }

@@ -38,21 +38,42 @@ use crate::cli::terminal::output;
 use plan::{Plan, PlannedStep};
 use terminal::Answer;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Restore a cluster on this machine, and confirm each step
+  sudo veritar restore /backups --passphrase-file pw
+  # Continue a restore that was interrupted
+  sudo veritar restore --passphrase-file pw
+
+Exit codes: 0 if all steps are done, 1 if a step failed or the restore was
+refused, 3 if you stopped the restore or no usable backup was found.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct RestoreArgs {
-    /// Archives, or folders of archives. Without any, the restore that was stopped continues
+    /// Archives, or directories of archives
+    ///
+    /// Without a path, veritar continues an interrupted restore.
     #[arg(value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     paths: Vec<ArchivePath>,
-    /// Cluster to restore, named by its identifier or the start of it
+    /// Cluster to restore
+    ///
+    /// The start of its identifier is enough.
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
-    /// Parts to restore: swarm, ucp, dtr, images, separated by commas [default: every part that has a backup]
+    /// Parts to restore, separated by commas
+    ///
+    /// By default, every part that has a backup is restored.
     #[arg(long, value_name = "PARTS", value_delimiter = ',')]
     parts: Vec<PartName>,
-    /// Folder for the plan and for archives from object stores. It is removed at the end
-    #[arg(long, value_name = "FOLDER", default_value = "/var/lib/veritar/restore")]
+    /// Directory for the plan and for downloads
+    ///
+    /// Archives from object stores are downloaded to this directory. It is deleted when the restore is complete.
+    #[arg(long, value_name = "DIRECTORY", default_value = "/var/lib/veritar/restore", hide_short_help = true)]
     work_dir: PathBuf,
-    /// Run all steps without a question. Only for a set that is ready
+    /// Run all steps without confirmation
+    ///
+    /// veritar refuses this unless the cluster is ready to be restored from its newest backups.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -68,14 +89,15 @@ pub(crate) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
             let done = plan.steps.iter().filter(|step| step.done.is_some()).count();
             let count = plan.steps.len();
             output::print_note(&format!(
-                "continuing the restore of {}; {done} of {count} steps are done",
+                "continuing the restore that was started at {}; {done} of {count} steps are done",
                 plan.started
             ));
             plan
         }
         Some(plan) => {
             return Err(CliError::Usage(format!(
-                "the restore of {} is not finished; continue it with `{}`, or delete {} to begin anew",
+                "the restore that was started at {} is not finished; continue it with `{}`, or delete {} to start \
+                 again",
                 plan.started,
                 continue_command(args),
                 escaped_path(directory)
@@ -117,7 +139,9 @@ pub(crate) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
 /// declines.
 fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
     if args.paths.is_empty() {
-        return Err(CliError::Usage("name the archives to restore, or the folder that they are in".to_owned()));
+        return Err(CliError::Usage(
+            "there is no restore to continue; give the archives to restore, or their directory".to_owned(),
+        ));
     }
     let (audited, records) = audit_archives(args)?;
     let set = match &audited.sets[..] {
@@ -137,7 +161,7 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
         print_audit(&audited, &records);
         let (message, exit) = match set.verdict {
             Readiness::Undecided => {
-                ("no archive could be opened or judged; the errors above say what is missing", Exit::Inconclusive)
+                ("no archive could be opened or checked; the errors above say what is missing", Exit::Inconclusive)
             }
             _ => ("no archive passed, so there is nothing to restore", Exit::Fail),
         };
@@ -156,7 +180,7 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
     if args.yes && !losses.is_empty() {
         let state =
             if set.verdict == Readiness::Ready { "these are not the newest backups" } else { "the set is not ready" };
-        output::print_error(&format!("{state}; decide without --yes whether to restore it"));
+        output::print_error(&format!("{state}; run without --yes to confirm the restore"));
         return Ok(ControlFlow::Break(Exit::Fail));
     }
     if !args.yes && terminal::ask("Begin?")? != Answer::Yes {
@@ -231,7 +255,7 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
         out.prose("  - ", &escaped_message(&error.message))?;
     }
 
-    writeln!(out, "in {} steps, each after a question:", plan.steps.len())?;
+    writeln!(out, "The restore has {} steps:", plan.steps.len())?;
     for (step, number) in plan.steps.iter().zip(1_usize..) {
         out.prose(&format!("  {number:>2}. "), &step.step.action)?;
     }
@@ -268,7 +292,7 @@ fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<
         return Ok(ControlFlow::Continue(()));
     }
     output::print_error(&format!(
-        "step {number} failed ({status}); mend the cause, then `veritar restore` continues with it"
+        "step {number} failed ({status}); fix the cause, then run `veritar restore` to continue with this step"
     ));
     Ok(ControlFlow::Break(Exit::Fail))
 }

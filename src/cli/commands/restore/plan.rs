@@ -94,7 +94,8 @@ impl Plan {
         let is_own_directory = metadata.is_dir() && metadata.uid() == user;
         if is_writable_by_others || !is_own_directory {
             return Err(CliError::Usage(format!(
-                "other users can write to {}, so its commands cannot be trusted; choose another folder with --work-dir",
+                "other users can write to {}, so its commands cannot be trusted; choose another directory with \
+                 --work-dir",
                 escaped_path(directory)
             )));
         }
@@ -109,7 +110,8 @@ impl Plan {
     pub(super) fn check_archives(&self) -> Result<(), CliError> {
         match self.archives.iter().find(|archive| VerifiedFile::at(&archive.path).as_ref() != Some(*archive)) {
             Some(changed) => Err(CliError::InputOutput(format!(
-                "{} is not the file that was verified; bring it back, or begin anew",
+                "{} is not the file that was verified; put the original back, or delete the work directory to start \
+                 again",
                 escaped_path(&changed.path)
             ))),
             None => Ok(()),
@@ -161,7 +163,9 @@ impl Plan {
                 continue;
             }
             if paths.is_empty() {
-                return Err(CliError::Usage(format!("the commands of the restore need a file; name it with {option}")));
+                return Err(CliError::Usage(format!(
+                    "the restore steps need the secret in a file; give it with {option}"
+                )));
             }
             secrets.push((name, paths.as_slice()));
         }

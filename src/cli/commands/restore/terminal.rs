@@ -30,7 +30,7 @@ pub(super) fn ask(question: &str) -> Result<Answer, CliError> {
 /// Asks for a value that the archives do not contain.
 pub(super) fn ask_value(question: &str) -> Result<String, CliError> {
     let answer = read(question).map_err(|error| CliError::InputOutput(format!("failed to read an answer: {error}")))?;
-    let message = "a value is missing; run `veritar restore` in a terminal, which asks for it";
+    let message = "a value is missing; run `veritar restore` in a terminal to enter it";
     answer.filter(|value| !value.is_empty()).ok_or_else(|| CliError::Usage(message.to_owned()))
 }
 
