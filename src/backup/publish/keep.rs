@@ -34,6 +34,8 @@ pub struct Retention {
     /// archive. Unusually long gaps between backups are shortened, because a wrong clock or a pause may have caused
     /// them.
     pub within_days: u32,
+    /// The seconds that are added to [`Self::within_days`], for a duration that is not a whole number of days.
+    pub within_seconds: u32,
 }
 
 /// The reason why an archive is kept.
@@ -94,7 +96,7 @@ fn keep(times: &[Timestamp], retention: &Retention) -> Vec<Vec<KeepReason>> {
         CalendarRule::new(KeepReason::Monthly, retention.monthly, month_of),
         CalendarRule::new(KeepReason::Yearly, retention.yearly, year_of),
     ];
-    let max_age = i64::from(retention.within_days) * DAY;
+    let max_age = i64::from(retention.within_days) * DAY + i64::from(retention.within_seconds);
 
     let mut reasons = Vec::new();
     let newest_first = times.iter().rev().zip(ages(times));

@@ -2,6 +2,12 @@
 
 use clap::Args as ClapArgs;
 use veritar_backup::Retention;
+use veritar_core::parse_duration;
+
+const DAY_SECONDS: u32 = 86_400;
+
+/// The limit of `--keep-within`, which is about 100 years.
+const MAX_WITHIN_DAYS: u32 = 36_500;
 
 /// The heading of these options in the help.
 pub(crate) const KEEP_HEADING: &str = "Archives of this series that stay (without these options, all do)";
@@ -26,19 +32,36 @@ pub(crate) struct KeepArgs {
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     keep_yearly: Option<u32>,
     /// Keep archives that are less than DAYS older than the newest one
-    #[arg(long, help_heading = KEEP_HEADING, value_name = "DAYS", visible_alias = "keep-days", value_parser = clap::value_parser!(u32).range(1..=36500))]
+    #[arg(long, help_heading = KEEP_HEADING, value_name = "DURATION", alias = "keep-days", value_parser = within_seconds)]
     keep_within: Option<u32>,
 }
 
 impl KeepArgs {
     pub(crate) fn retention(&self) -> Retention {
+        let within = self.keep_within.unwrap_or_default();
         Retention {
             last: self.keep_last.unwrap_or_default(),
             daily: self.keep_daily.unwrap_or_default(),
             weekly: self.keep_weekly.unwrap_or_default(),
             monthly: self.keep_monthly.unwrap_or_default(),
             yearly: self.keep_yearly.unwrap_or_default(),
-            within_days: self.keep_within.unwrap_or_default(),
+            within_days: within / DAY_SECONDS,
+            within_seconds: within % DAY_SECONDS,
         }
+    }
+}
+
+/// Parses the value of `--keep-within`, and rounds it up to whole seconds. A number without a unit means days.
+fn within_seconds(text: &str) -> Result<u32, String> {
+    // In restic, `--keep-within 6m` means six months. Reading it as minutes would delete almost every archive.
+    if text.ends_with('m') {
+        return Err("the unit m could mean minutes or months; use days or hours, such as 180d or 0.5h".to_owned());
+    }
+    let duration = parse_duration(text.strip_prefix('+').unwrap_or(text))
+        .ok_or("give a duration such as 36h, 7d or 4w; a number without a unit means days")?;
+
+    match u32::try_from(duration.as_nanos().div_ceil(1_000_000_000)) {
+        Ok(seconds) if seconds <= MAX_WITHIN_DAYS * DAY_SECONDS => Ok(seconds),
+        _ => Err(format!("the duration must not exceed {MAX_WITHIN_DAYS} days")),
     }
 }

@@ -1,1 +1,68 @@
 //! The options and the text of `backup`, `prune`, `series` and `status`.
+
+use serde_json::Value;
+
+use crate::support::program;
+use crate::support::shell::Shell;
+
+const BACKUP: &str = "veritar backup command --to to --unencrypted";
+
+/// A directory `data` to back up, and an empty target directory `to`.
+fn site() -> Shell {
+    Shell::new("mkdir data to; chmod 755 to; seq 1000 > data/file")
+}
+
+/// Runs a command that must succeed, and returns its standard output.
+fn succeed(shell: &Shell, command: &str) -> String {
+    let (code, output, error) = shell.run(command);
+    assert_eq!(code, 0, "{command}\n{output}{error}");
+    output
+}
+
+fn json(shell: &Shell, command: &str) -> Value {
+    serde_json::from_str(&succeed(shell, &format!("{command} --format json"))).unwrap()
+}
+
+/// Backs up `data`, lets `edit` change the stored receipt, and renames the archive to the name in that receipt.
+fn back_up_and_edit(shell: &Shell, name: &str, edit: impl FnOnce(&mut Value)) {
+    let mut receipt = json(shell, &format!("{BACKUP} --path data --name {name}"));
+    let written = receipt["archive"].as_str().unwrap().to_owned();
+    edit(&mut receipt);
+    let renamed = receipt["archive"].as_str().unwrap();
+    succeed(shell, &format!("mv to/{written} to/{renamed} && rm to/{written}.manifest.json"));
+    shell.write(&format!("to/{renamed}.manifest.json"), &serde_json::to_vec(&receipt).unwrap());
+}
+
+#[test]
+fn keep_within_is_exact_for_hours_and_takes_a_bare_number_as_days() {
+    let shell = site();
+    for number in 0..6 {
+        back_up_and_edit(&shell, "app", |receipt| {
+            receipt["archive"] = format!("app-{number}.tar").into();
+            receipt["created"] =
+                jiff::Timestamp::from_second(1_700_000_000 + number * 11 * 3600).unwrap().to_string().into();
+        });
+    }
+
+    // The archives are 0, 11, 22, 33, 44 and 55 hours older than the newest one.
+    for (duration, kept) in [("36h", 4), ("1.5d", 4), ("12h", 2), ("1", 3), ("2", 5), ("2d", 5), ("1w", 6), ("1s", 1)] {
+        let output = succeed(&shell, &format!("veritar prune to --dry-run --keep-within {duration}"));
+        assert_eq!(output.lines().filter(|line| line.starts_with("  kept ")).count(), kept, "{duration}: {output}");
+    }
+    for duration in ["0", "0h", "6m", "36501", "1y"] {
+        assert_eq!(shell.run(&format!("veritar prune to --keep-within {duration}")).0, 2, "{duration}");
+    }
+}
+
+#[test]
+fn durations_in_a_plan_have_optional_units() {
+    let shell = site();
+    let plan = r#"
+        common = { to = "to", unencrypted = true, path = "data" }
+        command = [
+            { name = "units", keep-within = "36h", retry-lock = "2h", stall-timeout = "10m" },
+            { name = "numbers", keep-days = 7, retry-lock = 0, stall-timeout = 600 },
+        ]"#;
+    shell.write("plan.toml", plan.as_bytes());
+    assert_eq!(json(&shell, "veritar backup all --plan plan.toml")["backups"].as_array().unwrap().len(), 2);
+}

@@ -72,7 +72,8 @@ pub(super) struct CommonArgs {
     #[arg(long, value_name = "DIRECTORY", help_heading = "Publishing")]
     pub(super) require_mount: Option<PathBuf>,
     /// Wait this long while another run uses the target directory
-    #[arg(long, value_name = "SECONDS", default_value = "0", help_heading = "Publishing")]
+    #[arg(long, value_name = "DURATION", default_value = "0", help_heading = "Publishing")]
+    #[arg(value_parser = values::seconds(0..=u32::MAX))]
     pub(super) retry_lock: u32,
     /// Name of the archive, without extension [default: product, version, host and time]
     #[arg(long, value_name = "NAME")]
