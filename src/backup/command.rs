@@ -21,7 +21,7 @@ use veritar_core::escaped_path;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::naming::{archive_name, hostname, sanitize};
+use crate::naming::{hostname, named_archive_name, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file::{self, PathState};
 use crate::publish::Target;
@@ -29,6 +29,9 @@ use crate::run::Command;
 use cleanup::{Cleanup, PendingRemoval};
 
 const BACKUP_ACTION: &str = "run the backup command";
+
+/// An empty name usually comes from an unset variable. It is accepted, because existing series may have it.
+const EMPTY_NAME: &str = "--name is empty, so all unnamed backups of this host form one series; set a name";
 
 /// Options for a backup that runs an arbitrary command.
 #[derive(Debug, Clone)]
@@ -128,7 +131,7 @@ impl Product for CommandBackup {
         }
 
         let mut inspection = Inspection {
-            name: archive_name(&[name, &hostname()], context),
+            name: named_archive_name(name, context),
             family: command_series(name),
             suffix: Some(self.suffix()),
             ..Inspection::default()
@@ -136,6 +139,9 @@ impl Product for CommandBackup {
         if let Some(target) = target {
             self.cleanup = Cleanup::read(target, name)?;
             inspection.warnings = self.cleanup.warnings();
+        }
+        if name.trim().is_empty() {
+            inspection.warnings.push(EMPTY_NAME.to_owned());
         }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));

@@ -7,6 +7,10 @@ use crate::context::BackupContext;
 /// The maximum length of one part of a name. Three such parts still leave room for the time and the extensions.
 const MAX_PART_BYTES: usize = 50;
 
+/// The maximum length in bytes of a name that the user chose. It is higher than [`MAX_PART_BYTES`], because letters
+/// outside ASCII take several bytes, and still leaves room for the host, the time and the extensions.
+const MAX_READABLE_BYTES: usize = 70;
+
 /// Joins the non-empty `parts` and the start time of the run with dashes. The result is one shell word.
 pub(crate) fn archive_name(parts: &[&str], context: &BackupContext) -> String {
     let mut name = String::new();
@@ -16,6 +20,12 @@ pub(crate) fn archive_name(parts: &[&str], context: &BackupContext) -> String {
     }
     name.push_str(&time_suffix(&context.now));
     name
+}
+
+/// Builds the archive name for a backup that the user has named, such as `shop-HOST-1631549510+0200`.
+pub(crate) fn named_archive_name(name: &str, context: &BackupContext) -> String {
+    let host_and_time = archive_name(&[&hostname()], context);
+    if name.is_empty() { host_and_time } else { format!("{}-{host_and_time}", readable(name)) }
 }
 
 /// Returns the name that the backup would have if it had started `seconds` later. Returns `None` if `name` does not end
@@ -44,8 +54,29 @@ pub(crate) fn has_time_suffix(name: &str) -> bool {
 
 /// Replaces every character that needs quoting by `_`, and truncates the result.
 pub(crate) fn sanitize(part: &str) -> String {
-    let is_allowed = |letter: &char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-' | '+' | '~');
-    part.chars().map(|letter| if is_allowed(&letter) { letter } else { '_' }).take(MAX_PART_BYTES).collect()
+    part.chars().map(|letter| if is_safe_ascii(letter) { letter } else { '_' }).take(MAX_PART_BYTES).collect()
+}
+
+/// Like [`sanitize`], but keeps the letters and digits of all scripts. Both give the same result for an ASCII name.
+pub(crate) fn readable(name: &str) -> String {
+    let is_allowed = |letter: char| is_safe_ascii(letter) || letter.is_alphanumeric() || is_combining_mark(letter);
+    let mut name: String =
+        name.chars().map(|letter| if is_allowed(letter) { letter } else { '_' }).take(MAX_PART_BYTES).collect();
+    name.truncate(name.floor_char_boundary(MAX_READABLE_BYTES));
+    name
+}
+
+fn is_safe_ascii(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-' | '+' | '~')
+}
+
+/// Returns whether this is a common mark that is part of a word, although Unicode does not count it as a letter.
+fn is_combining_mark(letter: char) -> bool {
+    let is_accent = matches!(letter, '\u{300}'..='\u{36f}');
+    let is_devanagari_sign = matches!(letter, '\u{93c}' | '\u{94d}');
+    let is_thai_tone = matches!(letter, '\u{e47}'..='\u{e4e}');
+    let is_kana_voicing = matches!(letter, '\u{3099}' | '\u{309a}');
+    is_accent || is_devanagari_sign || is_thai_tone || is_kana_voicing
 }
 
 pub(crate) fn hostname() -> String {
@@ -57,6 +88,13 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+
+    #[test]
+    fn readable_names_keep_letters_and_fit_the_limit() {
+        assert_eq!(readable("база 1/é\u{202e}\n"), "база_1_é__");
+        assert_eq!(readable(&"库".repeat(60)), "库".repeat(23));
+        assert_eq!(readable(&"a b".repeat(60)), sanitize(&"a b".repeat(60)));
+    }
 
     #[test]
     fn archive_names_are_one_shell_word() {

@@ -244,6 +244,15 @@ impl TargetDirectory {
         if self.files.exists(&report).unwrap_or(false) {
             let _ = self.files.remove(&report);
         }
+
+        let ascii_report = names::refused_in_ascii(receipt);
+        if ascii_report != report
+            && let Ok(refused) = receipts::read(&*self.files, &ascii_report, "")
+            && refused.family == receipt.family
+            && refused.plan_entry == receipt.plan_entry
+        {
+            let _ = self.files.remove(&ascii_report);
+        }
     }
 
     /// Returns the sequence number for the next archive of `series`, which is greater than all existing ones.

@@ -13,7 +13,7 @@ use veritar_verify::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;
-use crate::naming::{hostname, sanitize};
+use crate::naming::{hostname, readable, sanitize};
 
 /// The name of the directory's lock file.
 pub(super) const LOCK: &str = ".veritar.lock";
@@ -104,13 +104,23 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
 /// Returns the name of the report on a *refused* run, which is one that failed before it started to write an archive.
 /// The name includes this host, so that hosts do not overwrite each other's reports.
 pub(super) fn refused(receipt: &Receipt) -> String {
+    refused_with(receipt, readable)
+}
+
+/// Returns the name that earlier releases gave to the report on a [`refused`] run. They replaced all letters outside
+/// ASCII, so different backups could share this name.
+pub(super) fn refused_in_ascii(receipt: &Receipt) -> String {
+    refused_with(receipt, sanitize)
+}
+
+fn refused_with(receipt: &Receipt, file_name_of: fn(&str) -> String) -> String {
     // A machine can have several command backups, so the file name includes the name of the backup. For every other
     // product, a machine has only one series, so the product and the host are enough.
     let name = if receipt.product == "command" { base_name_str(&receipt.family) } else { "" };
     // If the run executes an entry of a backup plan, the name of that entry is used instead.
     let name = receipt.plan_entry.as_deref().unwrap_or(name);
     let dash = if name.is_empty() { "" } else { "-" };
-    format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), sanitize(name))
+    format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), file_name_of(name))
 }
 
 /// Returns whether this is the name of the report on a [`refused`] run.

@@ -66,3 +66,36 @@ fn durations_in_a_plan_have_optional_units() {
     shell.write("plan.toml", plan.as_bytes());
     assert_eq!(json(&shell, "veritar backup all --plan plan.toml")["backups"].as_array().unwrap().len(), 2);
 }
+
+#[test]
+fn a_readable_name_continues_the_series_that_had_underscores() {
+    let shell = site();
+    // Earlier releases wrote the same receipts, but named the archives of both series `____-HOST-TIME.tar`.
+    for (name, time) in [("база", 1_700_000_000), ("дома", 1_700_000_001)] {
+        back_up_and_edit(&shell, name, |receipt| receipt["archive"] = format!("____-host-{time}+0000.tar").into());
+    }
+
+    let receipt = json(&shell, &format!("{BACKUP} --path data --name база --keep-last 1"));
+    assert!(receipt["archive"].as_str().unwrap().starts_with("база-"), "{receipt}");
+    assert_eq!(receipt["sequence"], 2);
+    assert_eq!(succeed(&shell, "ls to/____*.tar"), "to/____-host-1700000001+0000.tar\n");
+    assert_eq!(json(&shell, "veritar status to")["series"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn a_success_only_clears_the_refusal_of_the_same_name() {
+    let shell = site();
+    assert_ne!(shell.run(&format!("{BACKUP} --path missing --name база")).0, 0);
+    succeed(&shell, &format!("{BACKUP} --path data --name дома"));
+    assert_eq!(shell.run("veritar status to").0, 1);
+
+    succeed(&shell, "mv to/.veritar-refused-* to/.veritar-refused-command-$(uname -n)-____.json");
+    succeed(&shell, &format!("{BACKUP} --path data --name база"));
+    assert!(!succeed(&shell, "ls -a to").contains("refused"));
+}
+
+#[test]
+fn an_empty_name_is_a_warning() {
+    let receipt = json(&site(), &format!("{BACKUP} --path data --name ''"));
+    assert!(receipt["warnings"][0].as_str().unwrap().contains("--name"), "{receipt}");
+}

@@ -158,10 +158,13 @@ impl PreparedBackup {
             ProductCommand::Command(args) => args.product()?,
         };
         let mut options = backup_options(common, product.name(), &secrets)?;
+        let mut warnings = Vec::new();
         if let ProductCommand::Command(_) = command {
             command::adapt(&mut options);
+        } else if options.name.take_if(|name| name.is_empty()).is_some() {
+            warnings.push("--archive-name is empty, so the archive gets its default name".to_owned());
         }
-        Ok(Self { product, options, secrets: secrets.known, quiet: common.effort.quiet, warnings: Vec::new() })
+        Ok(Self { product, options, secrets: secrets.known, quiet: common.effort.quiet, warnings })
     }
 
     fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupContext {
