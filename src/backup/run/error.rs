@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::escaped_short;
 
 use super::CommandRun;
+use super::stderr::without_workflow_commands;
 
 /// The number of lines of stderr that an error message quotes.
 const MAX_MESSAGE_LINES: usize = 3;
@@ -95,7 +96,7 @@ impl fmt::Display for CommandError {
             if lines.is_empty() {
                 f.write_str("; no output on stderr")?;
             } else {
-                write!(f, "; stderr: {}", lines.join(" | "))?;
+                write!(f, "; stderr: {}", without_workflow_commands(&lines.join(" | ")))?;
             }
         }
         write!(f, "; {next_step}")

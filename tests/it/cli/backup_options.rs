@@ -99,3 +99,18 @@ fn an_empty_name_is_a_warning() {
     let receipt = json(&site(), &format!("{BACKUP} --path data --name ''"));
     assert!(receipt["warnings"][0].as_str().unwrap().contains("--name"), "{receipt}");
 }
+
+#[test]
+fn relayed_standard_error_contains_no_workflow_command() {
+    let shell = site();
+    let lines =
+        "::error::one\n   ::stop-commands::two\n##[error]three\nx\r::warning::four\n\u{a0}::error::five ##[group]\n";
+    shell.write("lines", lines.as_bytes());
+    for end in ["tar c data", "exit 1"] {
+        let (_, output, error) = shell.run(&format!("{BACKUP} --name app -- sh -c 'cat lines >&2; {end}'"));
+        assert!(["one", "two", "three", "four", "five"].iter().all(|word| error.contains(word)), "{error}");
+        for line in output.lines().chain(error.lines()) {
+            assert!(!line.trim_start().starts_with("::") && !line.contains("##["), "{line}");
+        }
+    }
+}
