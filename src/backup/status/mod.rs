@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use veritar_core::escaped_path;
+use veritar_core::{escaped_path, shell_quoted};
 use veritar_report::schema_of;
 use veritar_verify::document::{Overall, SeriesId, Tool, is_origin};
 
@@ -236,10 +236,12 @@ impl Status {
         }
 
         if is_empty {
-            let mounted = if target.directory().is_some() { ", and mounted" } else { "" };
+            let mounted = if target.directory().is_some() { " and that its disk is mounted" } else { "" };
             let problem = format!(
-                "{path} has no receipts of backups; check that this is the right folder{mounted}; its subfolders are not searched. `veritar backup` writes \
-                 receipts; `veritar audit` judges archives without them"
+                "{path} has no receipts of backups, and its subdirectories are not searched; check that this is the \
+                 directory that `veritar backup` writes to{mounted}, or check the archives of other programs with \
+                 `veritar verify {}`",
+                shell_quoted(&path)
             );
             self.add_problem(Overall::Inconclusive, problem);
         } else if series.is_empty() {

@@ -13,6 +13,7 @@ use crate::cli::args::selection::SelectionArgs;
 use crate::cli::args::values;
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::json_layout::{JsonLayout, JsonOutput};
 use crate::cli::terminal::output;
 
 #[derive(Debug, ClapArgs)]
@@ -45,7 +46,10 @@ pub(crate) struct StatusArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum StatusFormat {
     Text,
+    /// One JSON document
     Json,
+    /// The same document on one line
+    Jsonl,
     /// Metrics for the textfile collector of the node exporter
     Prometheus,
 }
@@ -102,10 +106,13 @@ fn write(out: &mut dyn Write, format: StatusFormat, status: &Status) -> std::io:
     match format {
         StatusFormat::Text => write_status(out, status),
         StatusFormat::Prometheus => write_status_metrics(out, status),
-        StatusFormat::Json => {
-            write_json_pretty(out, status)?;
-            out.write_all(b"\n")?;
-            out.flush()
-        }
+        StatusFormat::Json => write_json(&mut JsonOutput::new(out, JsonLayout::Indented), status),
+        StatusFormat::Jsonl => write_json(&mut JsonOutput::new(out, JsonLayout::OneLine), status),
     }
+}
+
+fn write_json(out: &mut dyn Write, status: &Status) -> std::io::Result<()> {
+    write_json_pretty(out, status)?;
+    out.write_all(b"\n")?;
+    out.flush()
 }

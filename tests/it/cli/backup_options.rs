@@ -114,3 +114,21 @@ fn relayed_standard_error_contains_no_workflow_command() {
         }
     }
 }
+
+#[test]
+fn status_prints_jsonl_and_replaces_its_own_reports() {
+    let shell = site();
+    succeed(&shell, &format!("{BACKUP} --path data --name app"));
+    for _ in 0..2 {
+        let output = succeed(&shell, "veritar status to --format jsonl --report jsonl=line --report json=document");
+        assert_eq!(output.lines().count(), 1);
+        assert_eq!(serde_json::from_str::<Value>(&output).unwrap()["verdict"], "pass");
+    }
+}
+
+#[test]
+fn status_recommends_verify_for_archives_without_receipts() {
+    let (code, output, _) = site().run("tar cf to/app.tar data; veritar status to");
+    assert_eq!(code, 3);
+    assert!(output.contains("veritar verify to") && !output.contains("audit"), "{output}");
+}
