@@ -46,7 +46,7 @@ impl BackupJob<'_> {
                     let Some(other) = backups.iter().find(|backup| backup.is_in_progress()) else { return Ok(()) };
                     if start.elapsed() >= max_wait {
                         return Err(BackupError::Refused(format!(
-                            "{} is still running after {} seconds, and UCP runs one backup at a time; increase --wait, \
+                            "{} is still running after {} seconds, and UCP runs one backup at a time; increase --wait-for-backup, \
                              or check the log of ucp-controller on that node",
                             describe(api, other),
                             max_wait.as_secs_f64()
@@ -96,7 +96,7 @@ impl BackupJob<'_> {
             Some(other) => {
                 format!(
                     "{} is running, and UCP runs one backup at a time; wait for it with \
-                         --wait",
+                         --wait-for-backup",
                     describe(api, other)
                 )
             }
@@ -170,7 +170,7 @@ impl BackupJob<'_> {
         } else if mentions_any(&["no such file", "not exist"]) {
             "create the host path on that node, owned by nobody:nogroup, then retry"
         } else if mentions_any(&["progress", "another", "already"]) {
-            "UCP runs one backup at a time, so wait for the other one with --wait"
+            "UCP runs one backup at a time, so wait for the other one with --wait-for-backup"
         } else {
             "check the log of ucp-controller on that node, then retry"
         };

@@ -204,7 +204,7 @@ impl Product for UcpApi {
             && self.options.wait.is_none()
         {
             return Err(BackupError::Refused(format!(
-                "{} shows that {} is running, and UCP runs one backup at a time; wait for it with --wait, or check the \
+                "{} shows that {} is running, and UCP runs one backup at a time; wait for it with --wait-for-backup, or check the \
                  log of ucp-controller on that node if it hangs",
                 api.describe("GET", LIST_PATH),
                 describe(&api, other)

@@ -17,7 +17,7 @@ pub(crate) const KEEP_HEADING: &str = "Archives of this series that stay (withou
 #[derive(Debug, ClapArgs)]
 pub(crate) struct KeepArgs {
     /// Keep the newest N archives
-    #[arg(long, help_heading = KEEP_HEADING, value_name = "N", visible_alias = "keep", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, help_heading = KEEP_HEADING, value_name = "N", alias = "keep", value_parser = clap::value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
     /// Keep the newest archive of each day, for the last N days that have one
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]

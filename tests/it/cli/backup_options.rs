@@ -132,3 +132,19 @@ fn status_recommends_verify_for_archives_without_receipts() {
     assert_eq!(code, 3);
     assert!(output.contains("veritar verify to") && !output.contains("audit"), "{output}");
 }
+
+#[test]
+fn renamed_options_keep_their_old_names() {
+    let shell = site();
+    for (command, old, new) in [
+        ("ucp-api", "--wait", "--wait-for-backup"),
+        ("swarm", "--name", "--archive-name"),
+        ("command", "--keep", "--keep-last"),
+    ] {
+        for option in [old, new] {
+            // An unknown option is an error even if `--help` follows it.
+            let help = succeed(&shell, &format!("veritar backup {command} {option} 5 --help"));
+            assert!(help.contains(&format!("{new} <")) && !help.contains(&format!("{old} <")), "{help}");
+        }
+    }
+}

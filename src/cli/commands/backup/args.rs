@@ -76,7 +76,7 @@ pub(super) struct CommonArgs {
     #[arg(value_parser = values::seconds(0..=u32::MAX))]
     pub(super) retry_lock: u32,
     /// Name of the archive, without extension [default: product, version, host and time]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long = "archive-name", alias = "name", value_name = "NAME")]
     pub(super) name: Option<String>,
     /// Compression: none, gzip or zstd, optionally with a level as in gzip:9
     #[arg(long, value_name = "FORMAT", default_value = "none", help_heading = "Compression and encryption")]

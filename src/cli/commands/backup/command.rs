@@ -40,10 +40,13 @@ pub(super) struct CommandArgs {
 }
 
 impl CommandArgs {
-    /// Adapts `--name` to this command. For other products it is optional and names one archive, but here it names the
-    /// series.
+    /// Turns `--archive-name` into `--name`. For other products the option names one archive, but here it is required
+    /// and names the series.
     pub(super) fn name(option: Arg) -> Arg {
-        option.required(true).help("What is backed up, such as shop; the archives and their series are named after it")
+        let help = "Name of the data, such as shop";
+        let details = "The archives and their series are named after it, as in shop-HOST-TIME.tar.gpg.";
+        let option = option.long("name").alias(None).required(true).hide_short_help(false);
+        option.help(help).long_help(format!("{help}\n\n{details}"))
     }
 
     pub(super) fn product(&self) -> Result<Box<dyn Product>, CliError> {

@@ -47,7 +47,8 @@ pub(super) struct UcpApiArgs {
     #[arg(long)]
     include_logs: bool,
     /// How long to wait for another backup that is running [default: fail at once]
-    #[arg(long, value_name = "DURATION", value_parser = values::seconds(1..=604_800))]
+    #[arg(long = "wait-for-backup", alias = "wait", value_name = "DURATION")]
+    #[arg(value_parser = values::seconds(1..=604_800))]
     wait: Option<u32>,
     /// Timeout for the whole backup
     #[arg(long, value_name = "DURATION", default_value = "14400", value_parser = values::seconds(1..=604_800))]
