@@ -148,3 +148,33 @@ fn renamed_options_keep_their_old_names() {
         }
     }
 }
+
+/// Runs `command` on a terminal with 80 columns, and returns the lines that remain on the screen.
+fn screen(shell: &Shell, command: &str) -> Vec<String> {
+    shell.write("on-terminal.sh", format!("stty cols 80 rows 50\nNO_COLOR=1 {command}\n").as_bytes());
+    let (_, screen, _) = shell.run("script --quiet --command 'sh on-terminal.sh' /dev/null");
+    screen.lines().map(|line| line.rsplit('\r').next().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_terminal_shows_the_verdict_once() {
+    if !program("cli::backup_options::a_terminal_shows_the_verdict_once", "script") {
+        return;
+    }
+    let shell = site();
+    let count = |lines: &[String], word: &str| lines.iter().filter(|line| line.contains(word)).count();
+    let backup = format!("{BACKUP} --name app --keep-last 1");
+    succeed(&shell, &format!("{backup} -- tar c data"));
+
+    // Each archive without a receipt causes a warning.
+    succeed(&shell, "touch to/1.tar to/2.tar to/3.tar to/4.tar");
+    let good = screen(&shell, &format!("{backup} -- tar c data"));
+    assert!(good.len() <= 6 && good.iter().all(|line| line.chars().count() <= 80), "{good:#?}");
+    assert_eq!(["PASS", "  checked ", "  deleted ", "4 warnings"].map(|word| count(&good, word)), [1; 4], "{good:#?}");
+
+    let verbose = screen(&shell, &format!("{backup} --verbose -- tar c data"));
+    assert!(count(&verbose, "sha256") > 0 && count(&verbose, "warning: ") >= 4, "{verbose:#?}");
+
+    let failed = screen(&shell, &format!("{backup} -- sh -c 'tar c data | head -c 1000; exit 7'"));
+    assert_eq!(["ERROR", "exit code 7", "tar/truncated"].map(|word| count(&failed, word)), [1, 1, 0], "{failed:#?}");
+}

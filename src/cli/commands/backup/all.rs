@@ -13,7 +13,7 @@ use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 use veritar_backup::BackupResult;
 use veritar_core::{escaped_message, escaped_path};
-use veritar_report::{styled_verdict, write_json_pretty};
+use veritar_report::{TextOutput, TextWriter as _, styled_verdict, write_json_pretty};
 
 use super::args::ProductCommand;
 use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
@@ -122,13 +122,17 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     let mut end = RunEnd {
         exit,
         has_new_warnings,
-        text: text(&results, &not_run, exit, args.verbose),
+        text: text(&results, &not_run, exit, args.verbose, None),
         json: json(&results, &not_run, exit, None),
     };
 
     let written = match args.format {
         ReportFormat::Text if args.quiet && exit == Exit::Pass => new_warnings(&results),
-        ReportFormat::Text => write_all(&mut output::standard(), &end.text),
+        ReportFormat::Text => {
+            let mut out = output::text();
+            let report = text(&results, &not_run, exit, args.verbose, out.width());
+            write_all(&mut out, &report)
+        }
         ReportFormat::Json | ReportFormat::Jsonl => write_all(&mut output::json(args.format.json_layout()), &end.json),
     };
     if let Err(error) = written {
@@ -312,13 +316,15 @@ fn add_location(path: &Path, table: &str, error: CliError) -> CliError {
     }
 }
 
-/// Renders the text report on all backups. Its first and last lines are the verdict.
-fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool) -> Vec<u8> {
+/// Renders the text report on all backups. Its first line is the verdict, and so is the last line of the long form.
+/// `width` is the width of the terminal, if the report is for one.
+fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool, width: Option<usize>) -> Vec<u8> {
+    let is_brief = width.is_some() && !verbose;
     let published = results.iter().filter(|result| result.is_success()).count();
     let not_run = if not_run.is_empty() { String::new() } else { format!("; not run: {}", not_run.join(", ")) };
     let first_warning = results.iter().flat_map(|result| &result.receipt.new_warnings).next();
     let warning = match first_warning {
-        Some(warning) if exit == Exit::Pass => format!("; new warning: {}", escaped_message(warning)),
+        Some(warning) if exit == Exit::Pass && !is_brief => format!("; new warning: {}", escaped_message(warning)),
         _ => String::new(),
     };
     let verdict = format!(
@@ -329,10 +335,15 @@ fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool)
     let mut out = format!("{verdict}\n").into_bytes();
     for result in results {
         // Writing to memory cannot fail.
-        let _ = show::result_text(&mut out, result, verbose);
+        let _ = show::result_text(&mut TextOutput::new(&mut out, width), result, verbose);
         out.push(b'\n');
     }
-    out.extend_from_slice(verdict.as_bytes());
+    if is_brief {
+        // The empty line after the last backup separates nothing.
+        out.pop();
+    } else {
+        out.extend_from_slice(verdict.as_bytes());
+    }
     out
 }
 

@@ -5,12 +5,14 @@
 
 mod all;
 pub(crate) mod args;
+mod brief;
 mod command;
 mod images;
 mod kubernetes;
 mod msr;
 mod dtr;
 mod notify;
+mod progress;
 mod shared_series;
 mod show;
 mod swarm;
@@ -39,6 +41,7 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 use args::{BackupCommand, CommonArgs, ProductCommand, Seipd};
 use notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
+use progress::ProgressDisplay;
 
 pub(crate) fn run(args: args::Backup, config: Option<&Path>) -> Result<Exit, CliError> {
     let command = match args.command {
@@ -138,7 +141,7 @@ struct PreparedBackup {
     product: Box<dyn Product>,
     options: BackupOptions,
     secrets: KnownSecrets,
-    quiet: bool,
+    progress: Arc<ProgressDisplay>,
     /// Additional warnings to put into the receipt.
     warnings: Vec<String>,
 }
@@ -164,18 +167,26 @@ impl PreparedBackup {
         } else if options.name.take_if(|name| name.is_empty()).is_some() {
             warnings.push("--archive-name is empty, so the archive gets its default name".to_owned());
         }
-        Ok(Self { product, options, secrets: secrets.known, quiet: common.effort.quiet, warnings })
+        Ok(Self {
+            product,
+            options,
+            secrets: secrets.known,
+            progress: Arc::new(ProgressDisplay::new(common)),
+            warnings,
+        })
     }
 
     fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupContext {
-        let progress = progress_handler(self.quiet, self.product.name(), notifiers.to_vec());
+        let progress = progress_handler(Arc::clone(&self.progress), self.product.name(), notifiers.to_vec());
         BackupContext::new(Arc::clone(&signals.stop), jiff::ZonedDateTime::now(), progress)
     }
 
     /// Prints what the backup would do.
     fn preview(mut self, common: &CommonArgs, signals: &Signals) -> Result<Exit, CliError> {
         let context = self.context(signals, &[]);
-        match preview(self.product.as_mut(), &self.options, &context) {
+        let previewed = preview(self.product.as_mut(), &self.options, &context);
+        self.progress.clear();
+        match previewed {
             Ok(preview) => show::preview(&preview, &self.options, common.format).map(|()| Exit::Pass),
             Err(error) => {
                 output::print_error_verbatim(&escaped_message(&error.to_string()));
@@ -197,7 +208,9 @@ impl PreparedBackup {
         for warning in std::mem::take(&mut self.warnings) {
             context.add_warning(warning);
         }
-        back_up(self.product.as_mut(), &self.options, &context, &mut self.secrets)
+        let result = back_up(self.product.as_mut(), &self.options, &context, &mut self.secrets);
+        self.progress.clear();
+        result
     }
 }
 
@@ -225,16 +238,19 @@ fn error_exit_code(error: &BackupError) -> Exit {
     }
 }
 
-/// Returns a handler that prints progress on standard error. Alarms are printed even if `quiet` is set, and are also
-/// sent to `notifiers`.
-fn progress_handler(quiet: bool, product: &'static str, notifiers: Vec<Arc<Notifier>>) -> ProgressHandler {
-    Arc::new(move |progress| match progress {
-        CommandProgress::Alarm(message) => {
-            output::print_error_verbatim(message);
-            notifiers.iter().for_each(|notifier| notifier.alarm(product, message));
+/// Returns a handler that shows progress on `display`, and also sends alarms to `notifiers`.
+fn progress_handler(
+    display: Arc<ProgressDisplay>,
+    product: &'static str,
+    notifiers: Vec<Arc<Notifier>>,
+) -> ProgressHandler {
+    Arc::new(move |progress| {
+        display.show(progress);
+        if let CommandProgress::Alarm(message) = progress {
+            for notifier in &notifiers {
+                notifier.alarm(product, message);
+            }
         }
-        _ if quiet => {}
-        progress => output::print_message(&progress.to_string()),
     })
 }
 

@@ -3,6 +3,7 @@
 //! The errors and warnings of a backup contain commands and the output of other programs, so they are never wrapped.
 
 use std::io::Write;
+use std::path::Path;
 
 use veritar_backup::{BackupError, BackupOptions, BackupResult, Expired, PlannedStep, Preview, Target};
 use veritar_core::{escaped_message, escaped_path, human_bytes, human_duration};
@@ -11,6 +12,7 @@ use veritar_verify::Verdict;
 use veritar_verify::document::{Overall, VerifiedBytes};
 
 use super::args::CommonArgs;
+use super::brief;
 use crate::cli::args::ReportFormat;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -31,9 +33,13 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
     written.map_err(|error| CliError::output(&error))
 }
 
-/// Writes the result as text. The verdict is printed before and after the details. If there are no details, it is
-/// printed only once.
+/// Writes the result as text. A terminal gets the short form, unless `verbose` is set. In the long form, the verdict is
+/// printed before and after the details, if there are any.
 pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
+    if !verbose && let Some(width) = out.width() {
+        return brief::write_result(out, result, width);
+    }
+
     let verdict = format!("{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)));
     let mut details = Vec::new();
     write_details(&mut TextOutput::new(&mut details, out.width()), result, verbose)?;
@@ -72,8 +78,7 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
         }
     }
     if let Some(path) = &result.failed_file {
-        let is_receipt = path.extension().is_some_and(|extension| extension == "json");
-        writeln!(out, "  {:<9} {}", if is_receipt { "receipt" } else { "kept as" }, escaped_path(path))?;
+        writeln!(out, "  {:<9} {}", failed_file_label(path), escaped_path(path))?;
     }
     if result.receipt.verified == Some(VerifiedBytes::BeforeEncryption) {
         writeln!(
@@ -106,7 +111,13 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     Ok(())
 }
 
-fn overall(result: &BackupResult) -> Overall {
+/// Returns the label for the file that a failed run left, which is either the archive or only its report.
+pub(super) fn failed_file_label(path: &Path) -> &'static str {
+    let is_receipt = path.extension().is_some_and(|extension| extension == "json");
+    if is_receipt { "receipt" } else { "kept as" }
+}
+
+pub(super) fn overall(result: &BackupResult) -> Overall {
     if !result.errors.is_empty() {
         return Overall::Error;
     }
@@ -120,7 +131,7 @@ fn overall(result: &BackupResult) -> Overall {
     }
 }
 
-fn summary(result: &BackupResult) -> String {
+pub(super) fn summary(result: &BackupResult) -> String {
     let reason = || result.errors.first().map_or_else(|| "verification did not pass".to_owned(), ToString::to_string);
     match &result.published {
         Some(published) if result.errors.is_empty() => {

@@ -1,0 +1,130 @@
+//! Prints the short result of a backup that a terminal shows without `--verbose`. The verdict appears once.
+
+use std::io;
+
+use anstream::adapter::strip_str;
+use veritar_backup::{BackupResult, PublishedArchive};
+use veritar_core::code::Severity;
+use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
+use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_text};
+use veritar_rule::ARCHIVE_ONLY;
+use veritar_verify::Outcome;
+use veritar_verify::document::{Receipt, VerifiedBytes};
+
+use super::show::{failed_file_label, overall, summary};
+
+/// The number of terminal rows for a successful backup. Warnings are shortened to fit.
+const MAX_ROWS: usize = 6;
+
+const WARNING_LABEL: &str = "warning: ";
+
+/// Writes the result for a terminal with `width` columns.
+pub(super) fn write_result(out: &mut dyn TextWriter, result: &BackupResult, width: usize) -> io::Result<()> {
+    match &result.published {
+        Some(published) if result.errors.is_empty() => {
+            let mut text = Vec::new();
+            write_success(&mut TextOutput::new(&mut text, Some(width)), result, published)?;
+            out.write_all(&text)?;
+
+            let free_rows = MAX_ROWS.saturating_sub(rows(&String::from_utf8_lossy(&text), width));
+            write_warnings(out, &result.receipt, free_rows, width)?;
+        }
+        _ => write_failure(out, result)?,
+    }
+    out.flush()
+}
+
+fn write_success(out: &mut dyn TextWriter, result: &BackupResult, published: &PublishedArchive) -> io::Result<()> {
+    let subject = format!("{} {}: ", styled_verdict(overall(result)), escaped_path(&published.archive));
+    let par2 = result.receipt.redundancy.as_ref().map(|par2| format!(", with {}% PAR2 data", par2.percent));
+    out.headline(&subject, &format!("published, {}{}", human_bytes(published.bytes), par2.unwrap_or_default()))?;
+
+    if let Some(outcome) = &result.outcome {
+        out.prose("  checked   ", &describe_checks(outcome, &result.receipt))?;
+    }
+    write_deleted(out, result)
+}
+
+fn describe_checks(outcome: &Outcome, receipt: &Receipt) -> String {
+    let mut rule_sets: Vec<&str> =
+        outcome.rules.iter().map(|rules| rules.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
+    rule_sets.dedup();
+
+    let members = counted(outcome.inventory.entries, "member");
+    let when = if receipt.verified == Some(VerifiedBytes::BeforeEncryption) { " before encryption" } else { "" };
+    if rule_sets.is_empty() {
+        format!("{members} for damage{when}, but not for completeness")
+    } else {
+        format!("{members} for damage{when}, and against the rules {}", escaped_message(&rule_sets.join(", ")))
+    }
+}
+
+fn write_deleted(out: &mut dyn TextWriter, result: &BackupResult) -> io::Result<()> {
+    let deleted: Vec<_> = result.expired.archives.iter().chain(&result.expired_failed.archives).collect();
+    match deleted[..] {
+        [] => Ok(()),
+        [path] => writeln!(out, "  deleted   {}", escaped_path(path.file_name().unwrap_or_default().as_ref())),
+        _ => writeln!(out, "  deleted   {} older archives", deleted.len()),
+    }
+}
+
+/// Writes the warnings, beginning with the new ones. If they need more than `free_rows`, each is shortened to one row,
+/// and a last row refers to the receipt.
+fn write_warnings(out: &mut dyn TextWriter, receipt: &Receipt, free_rows: usize, width: usize) -> io::Result<()> {
+    let known = receipt.warnings.iter().filter(|warning| !receipt.new_warnings.contains(warning));
+    let warnings = receipt.new_warnings.iter().chain(known);
+    let mut lines: Vec<String> =
+        warnings.map(|warning| format!("{WARNING_LABEL}{}", escaped_message(warning))).collect();
+
+    // Warnings of the verifier are only "new" once, and are otherwise stored in the report inside the receipt.
+    let findings = receipt.archive_report().into_iter().flat_map(|archive| &archive.findings);
+    for finding in findings.filter(|finding| finding.severity == Severity::Warning) {
+        let start = format!("{WARNING_LABEL}{}: ", finding.code);
+        if !lines.iter().any(|line| line.starts_with(&start)) {
+            lines.push(format!("{start}{}", escaped_message(&finding.message)));
+        }
+    }
+
+    if rows(&lines.join("\n"), width) <= free_rows {
+        return lines.iter().try_for_each(|line| writeln!(out, "{line}"));
+    }
+    for line in lines.iter().take(free_rows.saturating_sub(1)) {
+        writeln!(out, "{}", shortened(line, width))?;
+    }
+    writeln!(out, "see the receipt (ARCHIVE.manifest.json) for the full text of {}", counted(lines.len(), "warning"))
+}
+
+/// Writes the cause of a failure with its next step, and the files that the run left.
+fn write_failure(out: &mut dyn TextWriter, result: &BackupResult) -> io::Result<()> {
+    match &result.outcome {
+        Some(outcome) if result.errors.is_empty() => {
+            write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], false)?;
+            writeln!(out, "The archive was not published.")?;
+        }
+        // After an error such as a failed command, the findings only say that the archive is incomplete.
+        _ => writeln!(out, "{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)))?,
+    }
+    for error in result.errors.iter().skip(1) {
+        writeln!(out, "error: {}", escaped_message(&error.to_string()))?;
+    }
+
+    if let Some(path) = &result.failed_file {
+        writeln!(out, "  {:<9} {}", failed_file_label(path), escaped_path(path))?;
+    }
+    write_deleted(out, result)?;
+    result.receipt.warnings.iter().try_for_each(|warning| writeln!(out, "{WARNING_LABEL}{}", escaped_message(warning)))
+}
+
+/// Counts the rows that `text` fills on a terminal, which breaks long lines itself.
+fn rows(text: &str, width: usize) -> usize {
+    let plain = strip_str(text).to_string();
+    plain.lines().map(|line| line.chars().count().div_ceil(width.max(1))).sum()
+}
+
+/// Shortens `line` to `width` characters.
+pub(super) fn shortened(line: &str, width: usize) -> String {
+    if line.chars().count() <= width {
+        return line.to_owned();
+    }
+    line.chars().take(width.saturating_sub(1)).chain(['…']).collect()
+}
