@@ -9,7 +9,7 @@ pub(crate) fn lines(output: &[u8]) -> Vec<String> {
 }
 
 pub(crate) fn unexpected_output(command: &Command) -> BackupError {
-    BackupError::Refused(format!("unexpected output from `{}`; run it by hand to see the reason", command.describe()))
+    BackupError::Refused(format!("unexpected output from `{}`; run it manually to see why", command.describe()))
 }
 
 /// Returns whether the program ran and exited with an error code, as opposed to being missing or stopped.
@@ -42,7 +42,7 @@ pub(crate) fn logged_errors(run: &CommandRun) -> Option<String> {
     let last = errors.last()?;
     let logged = match errors.len() {
         1 => "1 error".to_owned(),
-        count => format!("{count} errors, the last one"),
+        count => format!("{count} errors, of which the last is"),
     };
     Some(format!("the command succeeded but logged {logged}: {last}; see `ran` in the receipt"))
 }
@@ -55,7 +55,7 @@ mod tests {
     fn logged_errors_are_counted() {
         for (stderr, expected) in [
             ("level=error a\n", "logged 1 error: level=error a;"),
-            ("level=error a\nlevel=error b\n", "logged 2 errors, the last one: level=error b;"),
+            ("level=error a\nlevel=error b\n", "logged 2 errors, of which the last is: level=error b;"),
         ] {
             let run = CommandRun {
                 exit: crate::run::ExitStatus::Code(0),

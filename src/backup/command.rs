@@ -125,7 +125,7 @@ impl Product for CommandBackup {
             && !command.is_installed()
         {
             return Err(BackupError::Refused(format!(
-                "`{}` does not start: there is no such program; check its name, and PATH",
+                "cannot run `{}`, because the program was not found; check its name and PATH",
                 command.describe()
             )));
         }
@@ -243,7 +243,7 @@ fn run_into(command: &Command, path: &Path, context: &BackupContext) -> Result<(
 
     if PathState::at(path) == before {
         return Err(BackupError::Refused(format!(
-            "`{}` succeeded, but wrote nothing to {}; check the path in both",
+            "`{}` succeeded, but wrote nothing to {}; check that the command and --path use the same path",
             command.describe(),
             escaped_path(path)
         )));

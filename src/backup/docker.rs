@@ -199,7 +199,7 @@ impl Container {
         match containers.pop() {
             Some(container) if containers.is_empty() => Ok(container),
             _ => Err(BackupError::Refused(format!(
-                "`{}` does not describe exactly one container; give image and version as options",
+                "`{}` does not describe exactly one container; specify the image and the version as options",
                 command.describe()
             ))),
         }
@@ -254,8 +254,8 @@ pub(crate) fn validate_image(image: &str) -> Result<(), BackupError> {
         return Ok(());
     }
     Err(BackupError::Usage(format!(
-        "invalid image name {}; give it without tag and digest, such as registry.example/docker/ucp, and the version \
-         separately",
+        "invalid image name {}; give it without a tag or digest, such as registry.example/docker/ucp, \
+         and give the version separately",
         escaped_short(image.as_bytes())
     )))
 }
@@ -326,8 +326,8 @@ impl Version {
             && given != running
         {
             warnings.push(format!(
-                "{product} {running} is running, but the backup is made with {given} as requested; only a backup made \
-                 with the running version can be restored"
+                "{product} {running} is running, but the backup uses the requested version {given}; only a \
+                 backup made with the running version can be restored"
             ));
         }
         given.or(running)

@@ -15,11 +15,14 @@ const DOCKER: &[KnownError] = &[
     (&["cannot connect to the docker daemon"], "the Docker engine is not running; start it and retry"),
     (
         &["unable to find image"],
-        "the image for this version is missing and could not be pulled; load it (docker image load), or give image and \
-         version",
+        "the image for this version is missing and could not be pulled; load it with `docker image \
+         load`, or specify the image and version",
     ),
     (&["manifest", "not found"], "no image exists for this version; give the image and version of the running product"),
-    (&["pull access denied"], "the image could not be pulled; load it (docker image load), or log in to its registry"),
+    (
+        &["pull access denied"],
+        "the image could not be pulled; load it with `docker image load`, or log in to its registry",
+    ),
     (&["flag provided but not defined"], "this version does not support an option; check the version"),
 ];
 

@@ -129,8 +129,8 @@ impl KubernetesCluster {
         let output = context.capture("look up where the volume is stored", &command).map_err(|error| {
             with_hint(
                 error,
-                "reading volumes needs rights on the whole cluster; ask an administrator for the path and \
-                              set --directory",
+                "reading volumes requires cluster-wide permissions; ask an administrator for the path and set \
+                 --directory",
             )
         })?;
         Volume::parse(volume, &output).ok_or_else(|| unexpected_output(&command))
@@ -275,7 +275,7 @@ pub(crate) fn validate_name(name: &str, kind: &str) -> Result<(), BackupError> {
         return Ok(());
     }
     Err(BackupError::Usage(format!(
-        "invalid name \"{}\" of a {kind}; use lower-case letters, digits, dashes and dots",
+        "invalid name \"{}\" for a {kind}; use lower-case letters, digits, dashes and dots",
         escaped_short(name.as_bytes())
     )))
 }

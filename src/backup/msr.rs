@@ -84,8 +84,7 @@ impl Msr {
                 let command = Command::new("veritar").args(["backup", "images", "--claim", claim]);
                 let command = self.options.cluster.add_options(command).describe();
                 format!(
-                    "not included; stored in {} on this machine, back them up with \
-                         `{command}`",
+                    "not included; they are stored in {} on this machine, so back them up with `{command}`",
                     escaped_path(&path)
                 )
             }

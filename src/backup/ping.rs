@@ -123,7 +123,7 @@ impl PingUrl {
         match client.send_for_status(request) {
             Ok((200..=299, body)) => self.refusal(&body),
             Ok((status @ 300..=399, _)) => Some(PingFailure {
-                reason: format!("it returned {status}, a redirect; use the URL it leads to"),
+                reason: format!("it returned {status}, a redirect; use the URL that it redirects to"),
                 is_temporary: false,
             }),
             Ok((status, _)) => Some(PingFailure {
@@ -157,13 +157,13 @@ impl PingUrl {
 
         match text.as_str() {
             "ok (rate limited)" | "rate limited" => temporary("too many pings in a minute"),
-            "ok (not found)" | "not found" => permanent("it knows no monitor with this URL; copy the URL again"),
+            "ok (not found)" | "not found" => permanent("it has no monitor with this URL; copy the URL again"),
             _ if ok_field == Some(false) => permanent("check that the URL is that of an active monitor"),
             _ if self.is_uptime_kuma() && ok_field.is_none() => {
-                permanent("the answer is not that of Uptime Kuma; check the URL, and proxies before it")
+                permanent("the response did not come from Uptime Kuma; check the URL and any proxies")
             }
             _ if self.origin.host == HEALTHCHECKS_HOST && !["ok", "created"].contains(&text.as_str()) => {
-                temporary("the answer is not that of Healthchecks; check the URL")
+                temporary("the response did not come from Healthchecks; check the URL")
             }
             _ => None,
         }
@@ -297,9 +297,9 @@ mod tests {
             (public, "OK (not found)", "no monitor", false),
             (self_hosted, "OK (not found)\n", "no monitor", false),
             (self_hosted, "OK (rate limited)", "too many pings", true),
-            (public, "<html>Maintenance</html>", "not that of Healthchecks", true),
+            (public, "<html>Maintenance</html>", "did not come from Healthchecks", true),
             (kuma, r#"{"ok":false,"msg":"Monitor not found or not active."}"#, "active monitor", false),
-            (kuma, "<html>Log in</html>", "not that of Uptime Kuma", false),
+            (kuma, "<html>Log in</html>", "did not come from Uptime Kuma", false),
             (hook, r#"{"ok":false,"error":"no_service"}"#, "active monitor", false),
         ] {
             let failure = refusal(url, body).unwrap_or_else(|| panic!("{url} {body}"));

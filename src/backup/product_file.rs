@@ -66,7 +66,8 @@ pub(crate) fn check_target(target: Option<&Path>, directory: &Path) -> Result<()
         return Ok(());
     }
     Err(BackupError::Usage(format!(
-        "target directory {} is inside {}, which is backed up; choose one elsewhere, preferably on another disk",
+        "target directory {} is inside {}, which is being backed up; choose a different target, \
+         preferably on another disk",
         escaped_path(target),
         escaped_path(directory)
     )))

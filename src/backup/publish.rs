@@ -407,7 +407,8 @@ fn check_receipt(
     check_size_and_digests(&parsed, written.bytes(), written.digests()).map_err(rejected)?;
     if parsed.sequence < History::of(files)?.next_sequence(&parsed.family) {
         return Err(rejected(format!(
-            "another backup of this series ended meanwhile, with sequence number {}; run this one again",
+            "another backup of this series finished during this run, with sequence number {}; run this \
+             backup again",
             parsed.sequence
         )));
     }
@@ -427,7 +428,7 @@ fn compare_read_back(
         blake3: known.blake3.is_some() || receipt.digests.contains_key("blake3"),
     };
     if !hashes.any() {
-        return Ok(Err("no digest is known to compare the data on the disk with"));
+        return Ok(Err("there is no digest to compare the data on the disk with"));
     }
 
     let mut content = ReaderStream::new(content);

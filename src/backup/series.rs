@@ -334,8 +334,9 @@ fn warn_about_abandoned_series(
     for (other, count) in archive_counts {
         let other = escaped_short(other.as_bytes());
         receipt.add_warning(format!(
-            "archives of this host in another series, {other}: {count}; they are never deleted: if the cluster was replaced on purpose, \
-             run `veritar series {directory} --end {other}`, and `veritar prune` when they are no longer needed"
+            "this host also has archives in the series {other} ({count} in total), which this backup \
+             never deletes; if the cluster was replaced on purpose, run `veritar series {directory} --end \
+             {other}`, and run `veritar prune` when they are no longer needed"
         ));
     }
 }

@@ -123,7 +123,7 @@ impl Cleanup {
             Ok(()) => self.record_only_leftovers(context),
             // The path stays in the record, so that later runs report it.
             Err(error) => context.add_error(BackupError::Refused(format!(
-                "failed to remove {}: {error}; it has the data of the backup, so remove it by hand",
+                "failed to remove {}: {error}; it contains the data of the backup, so remove it manually",
                 escaped_path(path)
             ))),
         }

@@ -35,7 +35,7 @@ pub(super) enum Doubt {
     Older(PathBuf),
     #[error("{} has other hard links, and its file system does not record when it was created", escaped_path(.0))]
     Linked(PathBuf),
-    #[error("it now leads to {}", escaped_path(.0))]
+    #[error("it now resolves to {}", escaped_path(.0))]
     Redirected(PathBuf),
     #[error("{}: {}", escaped_path(.0), .1)]
     Io(PathBuf, io::Error),

@@ -106,7 +106,7 @@ fn copy_with_log(
     let mut header = Vec::new();
     database.reader().take(SQLITE_HEADER_BYTES).read_to_end(&mut header).map_err(|error| read_error(path, &error))?;
     if !log.has_page_size_of(&header) {
-        return Err(refusal(path, &format!("its {} file has another page size", log.kind().suffix())));
+        return Err(refusal(path, &format!("its {} file has a different page size", log.kind().suffix())));
     }
 
     let mut content = io::BufReader::with_capacity(BUFFER_BYTES, database.reader());
@@ -130,7 +130,8 @@ fn copy_with_log(
                 &stored
             }
             None => {
-                let reason = format!("page {number} is neither in it nor in its {} file", log.kind().suffix());
+                let reason =
+                    format!("page {number} is neither in the database nor in its {} file", log.kind().suffix());
                 return Err(refusal(path, &reason));
             }
         };

@@ -108,7 +108,7 @@ impl Dtr {
 
         if !is_valid_ucp_url(ucp_url) {
             return Err(BackupError::Usage(
-                "invalid URL of UCP; give a host or an https URL without user and password, such as \
+                "invalid UCP URL; give a host or an https URL without a user name or password, such as \
                  https://ucp.example:443"
                     .to_owned(),
             ));
@@ -133,13 +133,14 @@ impl Dtr {
         match (replicas.as_slice(), earlier.map(|earlier| earlier.fact("replica"))) {
             ([only], _) => Ok((*only).to_owned()),
             ([], _) => Err(BackupError::Usage(
-                "no container dtr-rethink-… is running on this engine; run veritar on a node with a DTR replica, or \
-                 give replica, image and version"
+                "no container dtr-rethink-… is running on this engine; run veritar on a node with a DTR \
+                 replica, or set --replica, --image and --dtr-version"
                     .to_owned(),
             )),
             (replicas, Some(last)) if replicas.contains(&last) => Ok(last.to_owned()),
             (replicas, _) => Err(BackupError::Usage(format!(
-                "found several replicas ({}); give one with --replica, and always the same one",
+                "found several replicas ({}); choose one with --replica, and use the same one for every \
+                 backup",
                 replicas.join(", ")
             ))),
         }
@@ -159,8 +160,9 @@ impl Dtr {
         let running_version = registry.as_ref().and_then(registry_version);
         let version = Version::choose("DTR", given_version, running_version, warnings).ok_or_else(|| {
             BackupError::Usage(format!(
-                "unknown version of DTR: no container dtr-registry-{replica} with a version is running on this engine; \
-                 run veritar on the node of the replica, or give image and version"
+                "the version of DTR is unknown, because no container dtr-registry-{replica} with a version is \
+                 running on this engine; run veritar on the node of the replica, or set --image and \
+                 --dtr-version"
             ))
         })?;
 
@@ -173,7 +175,8 @@ impl Dtr {
     fn check_version(&self, version: &Version, warnings: &mut Vec<String>) -> Result<(), BackupError> {
         if version.is_at_least((3, 0, 0)) {
             return Err(BackupError::Usage(format!(
-                "MSR {version} runs in Kubernetes and has another backup command; use `veritar backup msr`"
+                "MSR {version} runs in Kubernetes and has a different backup command; use `veritar backup \
+                 msr`"
             )));
         }
         if self.options.ignore_scan_data && !version.is_at_least((2, 9, 18)) {
@@ -268,8 +271,8 @@ impl Product for Dtr {
         if let Some(last) = last_backup.filter(|last| last.fact("replica") != replica) {
             let last_replica = escaped_short(last.fact("replica").as_bytes());
             warnings.push(format!(
-                "this backup is of replica {replica}, the last one ({}) was of {last_replica}; DTR requires the same \
-                 replica for all backups, so use {last_replica} if it still exists",
+                "this backup uses replica {replica}, but the previous one ({}) used {last_replica}; DTR \
+                 requires the same replica for all backups, so use {last_replica} if it still exists",
                 escaped_short(last.archive.as_bytes())
             ));
         }
@@ -321,7 +324,7 @@ impl Product for Dtr {
                 let was_killed = error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_));
                 if was_killed {
                     context.notify(&format!(
-                        "a container of {}:{} may still be running; check with docker container ls",
+                        "a container of {}:{} may still be running; check with `docker container ls`",
                         inspected.image, inspected.version
                     ));
                 }

@@ -54,7 +54,10 @@ impl UcpCa {
         let path = match trust {
             UcpTrust::Insecure => return Ok(None),
             UcpTrust::Ca(pem) => {
-                return Ok(Some(Self { pem: normalize(pem.clone(), "the file with UCP's CA")?, save_to: None }));
+                return Ok(Some(Self {
+                    pem: normalize(pem.clone(), "the file with UCP's CA certificate")?,
+                    save_to: None,
+                }));
             }
             UcpTrust::PinnedCa(path) => path,
         };

@@ -11,7 +11,7 @@ use veritar_core::escaped;
 #[non_exhaustive]
 pub enum EncryptError {
     /// The compression level is out of range.
-    #[error("invalid {format} level {level}: use {min} to {max}")]
+    #[error("invalid {format} level {level}; use {min} to {max}")]
     Level {
         /// The compression format.
         format: &'static str,
@@ -23,13 +23,16 @@ pub enum EncryptError {
         max: i64,
     },
     /// Encryption was requested without a passphrase or certificate.
-    #[error("no encryption key: give a passphrase or a certificate")]
+    #[error("no encryption key; give a passphrase or a certificate")]
     NoKey,
     /// A passphrase is empty.
-    #[error("passphrase is empty, so anyone could decrypt the archive: use another one")]
+    #[error("passphrase is empty, so anyone could decrypt the archive; use another one")]
     EmptyPassphrase,
     /// A passphrase contains a line break or NUL, where other programs would truncate it.
-    #[error("passphrase contains a line break or NUL, where other programs would truncate it: use a single line")]
+    #[error(
+        "passphrase contains a line break or NUL, where other programs would truncate it; use a \
+        single line"
+    )]
     MultilinePassphrase,
     /// There are more passphrases and keys than a reader of the archive would try.
     #[error("too many passphrases and keys: {count} given, but readers try at most {max}")]
@@ -64,22 +67,25 @@ pub enum EncryptError {
 #[expect(missing_docs, reason = "the fields are described above")]
 pub enum CertificateError {
     /// The file has no OpenPGP certificate.
-    #[error("not an OpenPGP certificate ({0}): use the output of `gpg --export`")]
+    #[error("not an OpenPGP certificate ({0}); use the output of `gpg --export`")]
     Unreadable(String),
     /// The signatures of the certificate are invalid.
-    #[error("{certificate} is invalid ({reason}): ask its owner for a new one")]
+    #[error("{certificate} is invalid ({reason}); ask its owner for a new one")]
     Invalid { certificate: String, reason: String },
     /// The certificate is revoked. `reason` is the reason that its owner gave.
-    #[error("{certificate} is revoked ({reason}): ask its owner for a new one")]
+    #[error("{certificate} is revoked ({reason}); ask its owner for a new one")]
     Revoked { certificate: String, reason: String },
     /// The certificate has expired, or is not valid yet.
-    #[error("{certificate} is expired or not yet valid ({reason}): ask its owner to extend it, or check the clock")]
+    #[error(
+        "{certificate} is expired or not yet valid ({reason}); ask its owner to extend it, or check \
+        the clock"
+    )]
     Expired { certificate: String, reason: String },
     /// The certificate has no usable encryption key. `rejected_keys` explains why each key was rejected.
-    #[error("{certificate} has no usable encryption key{}: ask its owner to add one", in_parentheses(.rejected_keys))]
+    #[error("{certificate} has no usable encryption key{}; ask its owner to add one", in_parentheses(.rejected_keys))]
     NoEncryptionKey { certificate: String, rejected_keys: Vec<String> },
     /// The certificate does not announce support for SEIPD version 2.
-    #[error("{certificate} does not support SEIPD version 2: use version 1")]
+    #[error("{certificate} does not support SEIPD version 2; use version 1")]
     NoSeipdV2 { certificate: String },
 }
 

@@ -31,7 +31,8 @@ impl TrustedCas {
             Self::File { name, pem } => {
                 let invalid = |reason: &str| {
                     BackupError::Usage(format!(
-                        "cannot use {} as CA of UCP: {reason}; give certificates in PEM, as from https://HOST/ca",
+                        "cannot use {} as UCP's CA: {reason}; give certificates in PEM format, such as those from \
+                         https://HOST/ca",
                         escaped_short(name.as_bytes())
                     ))
                 };

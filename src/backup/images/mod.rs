@@ -139,8 +139,8 @@ impl Images {
                 let is_available_here = volume.nodes.is_empty() || volume.nodes.contains(&hostname());
                 if !is_available_here {
                     storage.warnings.push(format!(
-                        "volume {} belongs to {}, but this machine is {}; check that its directory here is the same \
-                         one",
+                        "volume {} belongs to {}, but this machine is {}; check that the directory on this machine is \
+                         the same one",
                         volume.name,
                         escaped_short(volume.nodes.join(", ").as_bytes()),
                         hostname()
@@ -247,8 +247,8 @@ impl Product for Images {
         if !changed.is_empty() {
             let changed = changed.iter().map(|file| format!("{} {}", escaped_short(&file.path), file.change));
             warnings.push(format!(
-                "files of the registry changed during the backup ({}); images deleted meanwhile can be incomplete, so never delete \
-                 images or run garbage collection during a backup",
+                "files of the registry changed during the backup ({}); images that were deleted at that time \
+                 can be incomplete, so never delete images or run garbage collection during a backup",
                 join_first(changed)
             ));
         }

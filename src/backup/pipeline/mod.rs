@@ -426,8 +426,8 @@ fn check_verdict_and_encryption(format: ProductFormat, result: &mut BackupResult
     };
     if format == ProductFormat::OpenPgp && !is_encrypted(outcome) {
         result.errors.push(BackupError::Refused(
-            "the product did not encrypt the archive as requested: check why it did not get the passphrase, or let veritar \
-             encrypt it; the archive was deleted"
+            "the product did not encrypt the archive as requested, so the archive was deleted; check why \
+             the product did not get the passphrase, or let veritar encrypt the archive"
                 .to_owned(),
         ));
         return false;

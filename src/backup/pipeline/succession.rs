@@ -26,7 +26,8 @@ pub(super) fn join_series(
     let history = pruner.history()?;
     if let Some(error) = history.unreadable.first() {
         receipt.add_warning(format!(
-            "unreadable receipts: {}; their archives do not count and are never deleted; the first one: {error}",
+            "some receipts are unreadable ({} in total), so the retention policy neither counts nor \
+             deletes their archives; the first error is: {error}",
             history.unreadable.len()
         ));
     }

@@ -29,7 +29,7 @@ impl Dir {
     pub(super) fn open(path: &Path) -> Result<Self, PublishError> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let opened = rustix::fs::open(path, flags, Mode::empty());
-        let file = opened.map_err(io::Error::from).map_err(PublishError::io("open folder", path.to_owned()))?;
+        let file = opened.map_err(io::Error::from).map_err(PublishError::io("open directory", path.to_owned()))?;
         Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false })
     }
 

@@ -37,7 +37,7 @@ impl Files for Dir {
             names.sort_unstable();
             Ok(names)
         };
-        list().map_err(PublishError::io("list folder", self.path.clone()))
+        list().map_err(PublishError::io("list directory", self.path.clone()))
     }
 
     fn state(&self, name: &str) -> io::Result<FileState> {
@@ -103,7 +103,7 @@ impl Files for Dir {
         if self.is_shared {
             return Ok(());
         }
-        self.file.sync_all().map_err(PublishError::io("fsync folder", self.path.clone()))
+        self.file.sync_all().map_err(PublishError::io("fsync directory", self.path.clone()))
     }
 
     fn is_writable_by_all(&self) -> io::Result<bool> {
@@ -184,10 +184,10 @@ impl HiddenArchive {
         let dir = &self.dir;
         let io_error = || PublishError::io("stat", self.partial_path());
         if !dir.is_at_path().map_err(PublishError::io("stat", dir.path().to_owned()))? {
-            return self.rejected("the folder was moved or covered by a mount meanwhile");
+            return self.rejected("the directory was moved or hidden by a mount during the run");
         }
         let Some(file) = &self.file else {
-            return self.rejected("it was published or removed already");
+            return self.rejected("it was already published or removed");
         };
         if !dir.is_same_file(&self.partial, file).map_err(io_error())? {
             return self.rejected("its partial file was removed or replaced by another program");

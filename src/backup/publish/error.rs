@@ -22,7 +22,8 @@ pub enum PublishError {
         reason: &'static str,
     },
     /// Another run has locked the directory.
-    #[error("another run is using this folder: {} is locked by {holder}; wait for it to end, or set --retry-lock", escaped_path(.lock))]
+    #[error("another run is using this directory ({} is locked by {holder}); wait for it to finish, or \
+        set --retry-lock", escaped_path(.lock))]
     Locked {
         /// The lock file.
         lock: PathBuf,
@@ -38,14 +39,15 @@ pub enum PublishError {
         problem: String,
     },
     /// A file already exists, and veritar does not overwrite it.
-    #[error("{} exists already; choose another name or move it away", escaped_path(.path))]
+    #[error("{} already exists; choose another name or move the file away", escaped_path(.path))]
     Exists {
         /// The existing file.
         path: PathBuf,
     },
     /// The target has too little free space.
     #[error(
-        "not enough space in {}: {free} bytes free, {required} needed; free some space or choose another folder",
+        "not enough space in {}: {free} bytes free, {required} needed; free some space or choose \
+         another directory",
         escaped_path(.folder)
     )]
     NoSpace {
@@ -58,7 +60,7 @@ pub enum PublishError {
     },
     /// The file system lacks a feature.
     #[error(
-        "the file system of {} {problem} ({error}); write to another folder and copy the archive",
+        "the file system of {} {problem} ({error}); write to another directory and copy the archive",
         escaped_path(.folder)
     )]
     UnsupportedFileSystem {
@@ -79,7 +81,7 @@ pub enum PublishError {
         reason: String,
     },
     /// Publishing failed after the archive got its final name, and the rename could not be undone.
-    #[error("{cause}; {} could not be withdrawn ({error}): do not use it, move it away", escaped_path(.path))]
+    #[error("{cause}; {} could not be withdrawn ({error}), so move it away and do not use it", escaped_path(.path))]
     NotWithdrawn {
         /// The archive.
         path: PathBuf,
@@ -146,16 +148,16 @@ fn next_step(error: &io::Error) -> &'static str {
     let Some(code) = error.raw_os_error() else { return "" };
     // EIO has no `ErrorKind`.
     if code == rustix::io::Errno::IO.raw_os_error() {
-        return "; the disk may be failing: see the system log, and use another one";
+        return "; the disk may be failing, so check the system log and use another disk";
     }
     match error.kind() {
-        io::ErrorKind::StorageFull => "; free some space or choose another folder",
-        io::ErrorKind::QuotaExceeded => "; free some of the quota or choose another folder",
-        io::ErrorKind::FileTooLarge => "; raise the file size limit (ulimit -f) or choose another file system",
-        io::ErrorKind::PermissionDenied => "; run as a user with write access, or choose another folder",
-        io::ErrorKind::ReadOnlyFilesystem => "; remount it read-write or choose another folder",
+        io::ErrorKind::StorageFull => "; free some space or choose another directory",
+        io::ErrorKind::QuotaExceeded => "; free some of the quota or choose another directory",
+        io::ErrorKind::FileTooLarge => "; raise the file size limit (`ulimit -f`) or choose another file system",
+        io::ErrorKind::PermissionDenied => "; run as a user with write access, or choose another directory",
+        io::ErrorKind::ReadOnlyFilesystem => "; remount it read-write or choose another directory",
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => {
-            "; the folder must exist until the run has ended: is its disk mounted?"
+            "; check that the directory exists and that its disk is mounted during the entire run"
         }
         _ => "",
     }

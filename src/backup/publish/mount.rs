@@ -32,7 +32,7 @@ pub fn check_mounted(directory: &Path, fstab: &Path, required: Option<&Path>) ->
         }
     }
     if let Some(required) = required {
-        expected.push((required.to_owned(), "but required".to_owned()));
+        expected.push((required.to_owned(), "although --require-mount requires it".to_owned()));
     }
     if expected.is_empty() {
         return Ok(());
@@ -42,10 +42,10 @@ pub fn check_mounted(directory: &Path, fstab: &Path, required: Option<&Path>) ->
     for (mount_point, reason) in expected {
         let real = real_path(&mount_point);
         let problem = if !directory.starts_with(&real) {
-            format!("does not hold {}: name the mount point above it", escaped_path(&directory))
+            format!("does not contain {}; give the mount point above that directory", escaped_path(&directory))
         } else if !actual_mount_point.starts_with(&real) {
             // The directory is on a file system that is mounted higher up, such as `/` instead of `/mnt/backups`.
-            format!("is not mounted, {reason}: mount it first")
+            format!("is not mounted, {reason}; mount it first")
         } else {
             continue;
         };

@@ -82,7 +82,7 @@ impl ObjectDirectory {
     fn url_of(&self, name: &str) -> io::Result<ObjectUrl> {
         self.url
             .with_file_name(name)
-            .ok_or_else(|| io::Error::other("an address with a query is one object, not a folder"))
+            .ok_or_else(|| io::Error::other("a URL with a query refers to one object, not to a directory"))
     }
 
     /// Fails if there is an object with this name now.
@@ -141,7 +141,7 @@ impl Files for ObjectDirectory {
         write(&mut spool).map_err(|error| {
             // An error with an OS error code comes from the temporary file, because errors of the store have none.
             let error = match error.raw_os_error() {
-                Some(_) => io::Error::other(format!("temporary file: {error}; TMPDIR names the folder for it")),
+                Some(_) => io::Error::other(format!("temporary file: {error}; set TMPDIR to use another directory")),
                 None => error,
             };
             PublishError::io("write", self.path_of(name))(error)
@@ -288,7 +288,7 @@ impl Unpublished for PendingUpload {
         let parsed_receipt = check_receipt(&*self.directory, &self.name, receipt, &written)?;
         self.directory.check_free(&self.name)?;
 
-        let upload = lock(&self.upload).take().ok_or_else(|| rejected("it was published already"))?;
+        let upload = lock(&self.upload).take().ok_or_else(|| rejected("it was already published"))?;
         let finished = upload.finish();
         let stored = self.directory.url_of(&self.name).and_then(|url| url.object());
         let object = match (finished, stored) {
@@ -299,7 +299,9 @@ impl Unpublished for PendingUpload {
             // The upload has failed, so this object of another size is not known to be ours, and is left alone.
             (Err(error), Ok(_)) => return Err(PublishError::io("write", self.partial_path())(error)),
             (Ok(()), Ok(_)) => {
-                return Err(self.withdraw(rejected("the store has another number of bytes than were sent")));
+                return Err(self.withdraw(rejected(
+                    "the size of the stored object differs from the number of bytes that were sent",
+                )));
             }
             (Ok(()), Err(error)) => return Err(self.withdraw(PublishError::io("find", self.partial_path())(error))),
         };

@@ -42,7 +42,7 @@ pub(super) fn decisions(files: &dyn Files) -> Result<SeriesDecisions, PublishErr
 fn read_decisions<T: DeserializeOwned + Default>(files: &dyn Files, name: &str) -> Result<T, PublishError> {
     let Some(json) = read_file(files, name)? else { return Ok(T::default()) };
     parse_json(&json).map_err(|error| {
-        let reason = format!("{error}; mend it, or delete it if its decisions are no longer needed");
+        let reason = format!("{error}; correct the file, or delete it if its settings are no longer needed");
         let error = io::Error::new(io::ErrorKind::InvalidData, reason);
         PublishError::io("read", files.path_of(name))(error)
     })

@@ -58,7 +58,8 @@ impl Expired {
 
 fn damage_warning(path: &std::path::Path) -> String {
     format!(
-        "{} is damaged: its digest differs from its receipt; it does not count as a backup; check the disk or the store",
+        "{} is damaged (its digest differs from its receipt), so it does not count as a backup; check \
+         the disk or the store",
         escaped_path(path)
     )
 }
@@ -246,8 +247,8 @@ impl Pruner {
             expired.kept.push((path_of(receipt), reasons.clone()));
             if *reasons == [KeepReason::Larger] {
                 expired.warnings.push(format!(
-                    "{} stays although no --keep option names it, because all newer archives contain less than half as much data; \
-                     check them, then delete this one and its receipt",
+                    "{} is kept although it has expired, because all newer archives contain less than half as \
+                     much data; check them, then delete this archive and its receipt",
                     escaped_path(&path_of(receipt))
                 ));
             }

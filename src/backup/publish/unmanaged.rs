@@ -31,7 +31,9 @@ impl History {
             ));
         }
         if unmanaged.len() > MAX_NAMED {
-            warnings.push(format!("more than {MAX_NAMED} archives have no valid receipt; only the first are named"));
+            warnings.push(format!(
+                "more than {MAX_NAMED} archives have no valid receipt; only the first {MAX_NAMED} are listed"
+            ));
         }
         warnings
     }

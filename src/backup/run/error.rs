@@ -73,7 +73,7 @@ impl fmt::Display for CommandError {
             }
             CommandFailure::TimedOut(timeout) => {
                 write!(f, "timed out: no output for {} seconds", timeout.as_secs_f64())?;
-                "check what it waits for, or allow more time"
+                "check what it is waiting for, or allow more time"
             }
             CommandFailure::Stopped => {
                 f.write_str("was interrupted")?;

@@ -38,11 +38,10 @@ use shrinkage::Shrinkage;
 const MAX_CLOCK_DIFFERENCE: i64 = 5 * 60;
 
 /// The message for a backup whose run was interrupted or refused before it applied the object lock.
-const NOT_LOCKED: &str =
-    "the last good backup was to be protected with --object-lock, and is not; run the backup again";
+const NOT_LOCKED: &str = "the last good backup lacks the protection that --object-lock requested; run the backup again";
 
 /// The message for a backup whose PAR2 files were never written, or were deleted.
-const NO_PARITY: &str = "the last good backup was to have PAR2 files, and they are missing; run the backup again";
+const NO_PARITY: &str = "the PAR2 files of the last good backup are missing; run the backup again";
 
 /// The message for a series whose last run published no archive.
 const LAST_RUN_FAILED: &str = "the last run failed";
@@ -67,14 +66,15 @@ pub struct Expectations {
 pub struct Status {
     schema: u32,
     tool: Tool,
-    /// `fail` if a series is missing, or has no good backup that is recent enough, or its last run failed; `error` if a
-    /// folder or receipt could not be read; `inconclusive` if a folder has no receipts, or an age is unknown.
+    /// The verdict is `fail` if a series is missing, has no good backup that is recent enough, or its last run failed.
+    /// It is `error` if a directory or receipt could not be read, and `inconclusive` if a directory has no receipts or
+    /// an age is unknown.
     verdict: &'static str,
     /// When the receipts were read.
     checked: String,
     folders: Vec<Folder>,
     series: Vec<Series>,
-    /// Problems outside the series: missing series, and folders and receipts that could not be read.
+    /// Problems that belong to no existing series, such as a missing series or an unreadable directory or receipt.
     problems: Vec<String>,
     #[serde(skip)]
     overall: Overall,
@@ -90,24 +90,24 @@ struct Folder {
     series: usize,
 }
 
-/// The backups of one product on one host, or of one cluster, in one folder.
+/// The backups of one product on one host, or of one cluster, in one directory.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 struct Series {
     folder: String,
     product: String,
-    /// The `family` of the receipts.
+    /// The name of the series, which receipts store in the field `family`.
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster: Option<String>,
-    /// Digest of the identifier of the machine that writes it. Two machines can write series with the same name.
+    /// Digest of the identifier of the machine that writes the series. Two machines can use the same series name.
     #[serde(skip_serializing_if = "Option::is_none")]
     machine: Option<String>,
-    /// When the series was ended with `veritar series --end`: no new backups are expected.
+    /// When the series was ended with `veritar series --end`. No new backups are expected after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     ended: Option<String>,
-    /// Since when the backups need another passphrase or key than some archives that are kept.
+    /// When the passphrase or key changed. Present while archives that need an earlier one are kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     secret_changed: Option<String>,
     /// Number of good archives that need an earlier passphrase or key.
@@ -122,14 +122,14 @@ struct Series {
     last_good: Option<Run>,
     /// Number of archives that passed and still exist.
     good_archives: usize,
-    /// Number of receipts whose archive is missing or has another size.
+    /// Number of receipts whose archive is missing or has a different size.
     lost_archives: usize,
     /// The name of the newest archive that `lost_archives` counts.
     #[serde(skip)]
     last_lost: Option<String>,
     /// Number of failed runs after the last good one that left a report.
     failures_since: usize,
-    /// The last of them.
+    /// The latest of the failed runs that `failures_since` counts.
     last_failure: Option<Run>,
     /// Present while the last good backup holds less than half as much data as earlier ones.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -147,11 +147,11 @@ struct Run {
     created: String,
     #[serde(skip)]
     created_seconds: i64,
-    /// Seconds since then; negative if the time is in the future.
+    /// The age of the run in seconds. It is negative if the run has a time in the future.
     age_seconds: i64,
     /// Size of the archive.
     bytes: u64,
-    /// The first error. That of a good backup does not affect the archive.
+    /// The first error of the run. If the backup is good, the error did not affect its archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
     /// Warnings that the backup before it did not have, such as much less data.
@@ -160,7 +160,7 @@ struct Run {
     /// The size of its PAR2 recovery data, in percent of the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     redundancy_percent: Option<u8>,
-    /// The PAR2 files that its receipt names, and that do not exist.
+    /// The PAR2 files that the receipt lists but that do not exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     missing_par2_files: Vec<String>,
 }
@@ -280,7 +280,10 @@ impl Status {
         names.dedup();
         let count = names.len();
         if count < expected.count {
-            self.add_problem(Overall::Fail, format!("{count} series of backups exist instead of {}", expected.count));
+            self.add_problem(
+                Overall::Fail,
+                format!("found {count} series of backups, but expected at least {}", expected.count),
+            );
         }
     }
 
@@ -438,8 +441,8 @@ fn check_last_good(last_good: Option<&Run>, max_age: Option<Duration>) -> (Overa
         return (
             Overall::Fail,
             Some(format!(
-                "the last good backup is older than {limit}; if it is not made any more, leave it out with --ignore, or end it \
-                 with `veritar series`"
+                "the last good backup is older than {limit}; if this backup has been discontinued, leave it \
+                 out with --ignore-cluster, or end its series with `veritar series DIRECTORY --end SERIES`"
             )),
         );
     }

@@ -20,7 +20,8 @@ struct Metric {
 const METRICS: &[Metric] = &[
     Metric {
         name: "backup_last_success_timestamp_seconds",
-        help: "Start of the last good backup whose archive still exists, in seconds since 1970; 0 if there is none.",
+        help: "Start time of the last good backup whose archive still exists, in seconds since 1970; 0 if \
+            there is none.",
         value: |series| Some(series.last_good.as_ref().map_or(0, |run| run.created_seconds)),
     },
     Metric {
@@ -66,7 +67,7 @@ pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<
         }
     }
 
-    let help = "Number of series of backups in a folder; 0 if it is empty or cannot be read.";
+    let help = "Number of series of backups in a directory; 0 if it is empty or cannot be read.";
     let mut metric = metrics.gauge("backup_series", help);
     for directory in &status.folders {
         metric.sample(&[("folder", &directory.path)], directory.series);

@@ -17,7 +17,7 @@ use super::receipts::FoundRun;
 pub(super) struct Shrinkage {
     /// Size of the content of the last good backup.
     content_bytes: u64,
-    /// The size that it is compared with: that of `archive`, or else the usual one.
+    /// The size that it is compared with. This is the size of `archive` if there is one, and otherwise the usual size.
     earlier_content_bytes: u64,
     /// The newest archive that still holds the larger data.
     #[serde(skip_serializing_if = "Option::is_none")]

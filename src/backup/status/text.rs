@@ -101,7 +101,7 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         let newest = if lost > 1 { "the newest is " } else { "" };
         rows.push((
             "lost",
-            format!("{} missing, or of another size than its receipt says: {newest}{last}", counted(lost, "archive")),
+            format!("{} missing or not of the size in the receipt: {newest}{last}", counted(lost, "archive")),
         ));
     }
     if let Some(run) = &series.last_failure {

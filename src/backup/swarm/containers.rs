@@ -74,21 +74,18 @@ impl Containers {
         let removed: Vec<&str> = self.removed.iter().map(String::as_str).collect();
         let mut warnings = Vec::new();
         if !stopped.is_empty() {
-            warnings.push(
-            format!(
-                "containers that Docker does not start again with its engine, so veritar does after the backup: {}; give them a \
-                 restart policy (`docker update --restart unless-stopped`)",
+            warnings.push(format!(
+                "Docker does not restart these containers with its engine, so veritar starts them after the \
+                 backup: {}; give them a restart policy with `docker update --restart unless-stopped`",
                 join(&stopped)
-            )
-        );
+            ));
         }
         if !removed.is_empty() {
-            warnings.push(
-            format!(
-                "containers that are lost when the engine stops, because they were started with --rm: {}; start them again by hand",
+            warnings.push(format!(
+                "these containers are lost when the engine stops, because they were started with --rm: {}; \
+                 start them again manually",
                 join(&removed)
-            )
-        );
+            ));
         }
         warnings
     }
@@ -105,7 +102,7 @@ impl Containers {
 
     pub(super) fn start(&self, docker: &Command, context: &BackupContext) -> Result<(), BackupError> {
         let Some(start) = self.start_command(docker) else { return Ok(()) };
-        context.stream("start the containers again that were running", &start, &mut io::sink()).map(drop)
+        context.stream("restart the containers that were running", &start, &mut io::sink()).map(drop)
     }
 }
 

@@ -167,7 +167,7 @@ impl Helper {
         }
         let _ = helper.process.kill();
         let _ = helper.process.wait();
-        Err(refused("did not get ready"))
+        Err(refused("did not become ready"))
     }
 
     /// Asks the helper to start the engine, and waits for its report. Returns `None` if the helper died or stopped
@@ -282,7 +282,7 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
     }
     match failure {
         Some(RestartFailure { is_engine_down: true, error, .. }) => Err(BackupError::Refused(format!(
-            "veritar has ended, and the engine does not start again; run `{}` now: {error}",
+            "veritar has ended, and the engine failed to restart: {error}; run `{}` now",
             plan.start.describe()
         ))),
         Some(RestartFailure { error, .. }) => Err(BackupError::Refused(error)),

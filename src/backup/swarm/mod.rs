@@ -270,7 +270,8 @@ impl Swarm {
             Err(error) if error.is_stopped() => return Err(error),
             Err(error) => {
                 let warning = format!(
-                    "containers without restart policy stay stopped after the backup, and are unknown: {error}"
+                    "containers without a restart policy could not be listed, and will remain stopped after the \
+                     backup: {error}"
                 );
                 (Containers::default(), vec![warning])
             }
@@ -286,8 +287,8 @@ impl Swarm {
 
         let Some(managers) = Managers::query_if_quorum(docker, *allow_quorum_loss, context)? else {
             warnings.push(
-                "the swarm has no leader, and cannot be changed; if its other managers are lost, `docker swarm init \
-                 --force-new-cluster` on this node makes a new one from its state"
+                "the swarm has no leader and cannot be changed; if its other managers are lost, run `docker \
+                 swarm init --force-new-cluster` on this node to create a new swarm from its state"
                     .to_owned(),
             );
             return Ok(DowntimeCheck { managers: None, expects_quorum: false, containers, warnings });
@@ -370,8 +371,8 @@ impl Product for Swarm {
         let unlock_key = node.find_unlock_key(&self.options.unlock_keys)?;
 
         let downtime = if self.options.live {
-            let warning = "the engine keeps running during the backup (--live), so files can be inconsistent; the manual \
-                           supports only backups of a stopped engine";
+            let warning = "the engine keeps running during the backup (--live), so files can be inconsistent; Docker's \
+                manual supports only backups of a stopped engine";
             DowntimeCheck {
                 managers: None,
                 expects_quorum: true,
@@ -457,7 +458,7 @@ impl Product for Swarm {
             steps.push(PlannedStep::command("unlock the swarm", &unlock_command(docker, &key)));
         }
         if let Some(start) = inspected.containers.start_command(docker) {
-            steps.push(PlannedStep::command("start the containers again that were running", &start));
+            steps.push(PlannedStep::command("restart the containers that were running", &start));
         }
         steps
     }

@@ -140,7 +140,7 @@ impl RestartPlan {
                     Ok(()) => {
                         if is_alarmed {
                             let seconds = begin.elapsed().as_secs();
-                            let warning = format!("the engine was back only after {seconds} seconds; check its log");
+                            let warning = format!("the engine took {seconds} seconds to come back; check its log");
                             context.add_warning(warning);
                         }
                         return Ok(());
@@ -184,7 +184,7 @@ impl RestartPlan {
         let state = if failure.is_engine_down {
             "THE ENGINE IS DOWN and does not start again"
         } else {
-            "the engine runs again, but its node is not back in the swarm"
+            "the engine is running again, but its node is not back in the swarm"
         };
         let seconds = (self.start_timeout * TOTAL_TIMEOUT_FACTOR).as_secs();
         format!(
@@ -204,7 +204,7 @@ impl RestartPlan {
             Ok(state) if state.is_transient() => return Ok(()),
             Ok(NodeState::Locked) => {
                 let next_step = "run `docker swarm unlock`, and set --unlock-key-file";
-                (false, format!("the engine runs again, but its node is locked; {next_step}"))
+                (false, format!("the engine is running again, but its node is locked; {next_step}"))
             }
             Ok(state) => {
                 let next_step = "check its log, and do not restore anything into its directory yet";
@@ -257,7 +257,7 @@ pub(super) fn unlock_command(docker: &Command, key: &Secret) -> Command {
 /// Checks that the program of `command` exists, and that systemd knows its units.
 pub(super) fn check_command(option: &str, command: &Command, context: &BackupContext) -> Result<(), BackupError> {
     let invalid = |reason: &str| {
-        Err(BackupError::Usage(format!("{reason}; check {option} (`{}`), nothing was stopped", command.describe())))
+        Err(BackupError::Usage(format!("{reason}, so nothing was stopped; check {option} (`{}`)", command.describe())))
     };
     if !command.is_installed() {
         return invalid("program not found");
@@ -306,7 +306,7 @@ pub(super) fn check_configuration(
         Err(error) if error.is_stopped() => Err(error),
         Err(BackupError::Command(error)) => match find_line(&error, &["unable to configure the docker daemon"]) {
             Some(reason) => Err(BackupError::Refused(format!(
-                "the engine would not start again: {reason}; correct the file, nothing was stopped"
+                "nothing was stopped, because the engine would not start again: {reason}; correct the file"
             ))),
             None => Ok(()),
         },

@@ -35,8 +35,8 @@ pub(super) fn explain(error: CommandError, output_dir: Option<&Path>) -> BackupE
         (Some(directory), Some(line)) => {
             let directory = escaped_path(directory);
             let reason = format!(
-                "UCP cannot write to {directory}; run chown nobody:nogroup {directory}, and check that its file system \
-                 is not read-only"
+                "UCP cannot write to {directory}; run `chown nobody:nogroup {directory}`, and check that its \
+                 file system is not read-only"
             );
             refused(&line, &reason)
         }

@@ -149,8 +149,8 @@ impl Ucp {
         });
         let version = Version::choose("UCP", given_version, running_version, warnings).ok_or_else(|| {
             BackupError::Usage(format!(
-                "unknown version of UCP: `{}` finds no container ucp-proxy or ucp-controller with a version; run \
-                 veritar on a manager, or give image and version",
+                "the version of UCP is unknown, because `{}` finds no container ucp-proxy or ucp-controller \
+                 with a version; run veritar on a manager, or set --image and --ucp-version",
                 docker.describe()
             ))
         })?;
@@ -183,7 +183,8 @@ impl Ucp {
         if !version.is_at_least(FIRST_WITH_LIVE_BACKUP) {
             if output_dir.is_some() {
                 return Err(BackupError::Usage(format!(
-                    "UCP {version} cannot write to a file, --file requires 3.2; leave out --via-folder"
+                    "UCP {version} cannot write to a file, because its --file option requires 3.2; leave out \
+                     --via-folder"
                 )));
             }
             warnings.push(format!(
@@ -291,7 +292,7 @@ impl Ucp {
         let can_retry_without_passphrase = out.is_empty() && inspected.version.is_at_least(FIRST_WITH_NO_PASSPHRASE);
         match first_attempt {
             Err(error) if can_retry_without_passphrase && errors::is_about_passphrase(&error) => {
-                context.notify("UCP does not take the passphrase; running its backup command without one");
+                context.notify("UCP does not accept the passphrase; running its backup command without one");
                 self.run_backup(inspected, None, context, &mut out, report)?;
             }
             result => result?,
@@ -333,7 +334,7 @@ impl Ucp {
     /// Stops and removes the container of the backup command. [`inspect`](Product::inspect) has made sure that no other
     /// container has this name.
     fn remove_container(&self, context: &BackupContext) {
-        const ACTION: &str = "remove the container that was left";
+        const ACTION: &str = "remove the leftover container";
         let docker = &self.options.docker;
         let may_exist = || match container_names(docker, CONTAINER, ContainerScope::All, context) {
             Ok(names) => names.iter().any(|name| name == CONTAINER),
@@ -382,8 +383,8 @@ impl Product for Ucp {
         let containers = container_names(docker, CONTAINER, ContainerScope::All, context)?;
         if let Some(remote) = containers.iter().find(|name| name.contains('/')) {
             return Err(BackupError::Refused(format!(
-                "the Docker client is connected to UCP instead of an engine, it lists the container {}; unset \
-                 DOCKER_HOST (client bundle), and run veritar on a manager",
+                "the Docker client lists the container {}, so it is connected to UCP instead of an engine; \
+                 unset DOCKER_HOST (client bundle), and run veritar on a manager",
                 escaped_short(remote.as_bytes())
             )));
         }

@@ -41,7 +41,7 @@ impl OutputDir {
             }
             Err(error) => {
                 return Err(BackupError::Usage(format!(
-                    "failed to open directory {display}: {error}; create it and run chown nobody:nogroup on it"
+                    "failed to open directory {display}: {error}; create it and run `chown nobody:nogroup` on it"
                 )));
             }
         };
@@ -55,7 +55,8 @@ impl OutputDir {
         let mut warnings = Vec::new();
         if !can_user_nobody_write(&metadata) {
             warnings.push(format!(
-                "nobody:nogroup cannot write to {display}; if UCP does not run as root, run: chown nobody:nogroup {display}"
+                "nobody:nogroup cannot write to {display}; if UCP does not run as root, run `chown \
+                 nobody:nogroup {display}`"
             ));
         }
 
@@ -133,7 +134,7 @@ impl OutputFile {
         self.is_removed = true;
         match fs::remove_file(&self.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(BackupError::Refused(format!(
-                "failed to remove {}: {error}; it contains the complete backup, so remove it by hand",
+                "failed to remove {}: {error}; it contains the complete backup, so remove it manually",
                 escaped_path(&self.path)
             ))),
             _ => Ok(()),

@@ -34,7 +34,7 @@ pub(super) const LIST_PATH: &str = "/api/ucp/backups";
 /// The path of the request that starts a backup.
 pub(super) const START_PATH: &str = "/api/ucp/backup";
 
-const NO_BACKUP_API: &str = "this UCP has no backup API, which requires 3.2, or this is not a UCP";
+const NO_BACKUP_API: &str = "this server is not UCP, or its version has no backup API, which requires 3.2";
 
 /// A client for the API, authenticated with an administrator's token.
 pub(super) struct Api {

@@ -112,8 +112,7 @@ impl BackupJob<'_> {
         let request = api.describe("GET", &backup_path(id));
         let refused = |reason: &str| {
             BackupError::Refused(format!(
-                "{reason}; backup {id} continues in UCP, follow it with \
-                                                         {request}"
+                "{reason}; backup {id} continues in UCP, and you can follow it with {request}"
             ))
         };
         let stopped = || refused("veritar was asked to stop");
@@ -164,7 +163,8 @@ impl BackupJob<'_> {
         let error = info.short_error.to_lowercase();
         let mentions_any = |words: &[&str]| words.iter().any(|word| error.contains(word));
         let next_step = if mentions_any(&["permission", "denied"]) {
-            "run chown nobody:nogroup on the host path of that node, and check that SELinux lets containers write to it"
+            "run `chown nobody:nogroup` on the host path of that node, and check that SELinux lets \
+             containers write to it"
         } else if mentions_any(&["space", "quota"]) {
             "free disk space there, then retry"
         } else if mentions_any(&["no such file", "not exist"]) {
@@ -197,7 +197,9 @@ impl BackupJob<'_> {
         let remote_path = self.remote_path(info);
         let is_encrypted = self.options.passphrase.is_some();
         let refused = |reason: &str| {
-            BackupError::Refused(format!("UCP completed backup {id}, unverified on {node} at {remote_path}; {reason}"))
+            BackupError::Refused(format!(
+                "UCP completed backup {id}, which remains unverified on {node} at {remote_path}; {reason}"
+            ))
         };
         if !info.file_name.is_empty() && info.file_name != *file_name {
             return Err(refused("its file does not have the requested name, so check it there"));

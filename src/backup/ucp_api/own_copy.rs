@@ -35,8 +35,8 @@ impl OwnCopy {
         match product_file::remove(&self.path, self.id) {
             Ok(()) => report.facts.push(("removed", format!("UCP's own copy, {path}"))),
             Err(error) => context.add_error(BackupError::Refused(format!(
-                "failed to remove {path}: {error}; UCP's own copy remains on {}: remove it there, and mount the directory \
-                 writable, or accept such copies with --keep-ucp-copy",
+                "failed to remove {path}: {error}; UCP's own copy remains on {}, so remove it there, and \
+                 either mount the directory writable or accept such copies with --keep-ucp-copy",
                 self.location
             ))),
         }

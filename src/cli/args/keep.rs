@@ -10,28 +10,45 @@ const DAY_SECONDS: u32 = 86_400;
 const MAX_WITHIN_DAYS: u32 = 36_500;
 
 /// The heading of these options in the help.
-pub(crate) const KEEP_HEADING: &str = "Archives of this series that stay (without these options, all do)";
+pub(crate) const KEEP_HEADING: &str = "Retention policy";
 
-/// Rules for the archives that stay after a successful backup. Each protects archives; those that no rule names are
-/// deleted.
+/// The retention policy. An archive is deleted unless at least one option keeps it.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct KeepArgs {
     /// Keep the newest N archives
+    ///
+    /// Without any --keep option, all archives are kept. Otherwise, an archive is deleted unless at least one of these
+    /// options keeps it. They apply to each series separately.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", alias = "keep", value_parser = clap::value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
-    /// Keep the newest archive of each day, for the last N days that have one
+    /// Keep one archive per day for N days
+    ///
+    /// Keeps the newest archive of each day (UTC). Days without an archive are not counted.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(hide_short_help = true)]
     keep_daily: Option<u32>,
-    /// Keep the newest archive of each week, for the last N weeks that have one
+    /// Keep one archive per week for N weeks
+    ///
+    /// Keeps the newest archive of each week. Weeks without an archive are not counted.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(hide_short_help = true)]
     keep_weekly: Option<u32>,
-    /// Keep the newest archive of each month, for the last N months that have one
+    /// Keep one archive per month for N months
+    ///
+    /// Keeps the newest archive of each month. Months without an archive are not counted.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(hide_short_help = true)]
     keep_monthly: Option<u32>,
-    /// Keep the newest archive of each year, for the last N years that have one
+    /// Keep one archive per year for N years
+    ///
+    /// Keeps the newest archive of each year. Years without an archive are not counted.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(hide_short_help = true)]
     keep_yearly: Option<u32>,
-    /// Keep archives that are less than DAYS older than the newest one
+    /// Keep archives younger than this, such as 7d
+    ///
+    /// The age is measured from the newest archive of the series, not from the current time. The units are s, h, d and
+    /// w, as in 36h or 4w. A number without a unit means days.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "DURATION", alias = "keep-days", value_parser = within_seconds)]
     keep_within: Option<u32>,
 }

@@ -15,18 +15,34 @@ use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "Examples:
+  # Show what would be deleted if only the last 7 archives were kept
+  veritar prune /backups --keep-last 7 --dry-run
+
+  # Keep all archives of two weeks, and one per month for a year
+  veritar prune /backups --keep-within 2w --keep-monthly 12
+
+Exit codes: 0 on success, 1 if an archive is damaged, 2 for a usage error, 3 if
+a directory has no receipts, and 4 if an archive could not be checked or deleted
+as planned.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct PruneArgs {
-    /// Folders with archives and their receipts, also in an object store, such as s3://BUCKET/backups/
-    #[arg(required = true, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    /// Directories with archives and their receipts
+    ///
+    /// A directory can also be in an object store, such as s3://BUCKET/backups/.
+    #[arg(required = true, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folders: Vec<Target>,
     #[command(flatten)]
     keep: KeepArgs,
-    /// Only this series (repeatable)
+    /// Prune only this series
+    ///
+    /// This option can be repeated.
     #[arg(long, value_name = "NAME")]
     series: Vec<String>,
-    /// Print what would be deleted, without doing it
+    /// Show what would be deleted, without deleting it
     #[arg(long)]
     dry_run: bool,
     /// Print only warnings
@@ -37,7 +53,9 @@ pub(crate) struct PruneArgs {
 pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
     let retention = args.keep.retention();
     if retention == Retention::default() {
-        return Err(CliError::Usage("say which archives stay, for example with --keep-last 7".to_owned()));
+        return Err(CliError::Usage(
+            "no retention policy was given; set at least one --keep option, such as --keep-last 7".to_owned(),
+        ));
     }
 
     let (mut exit, mut known_series) = (Exit::Pass, BTreeSet::new());
@@ -79,7 +97,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
 
     match args.series.iter().find(|name| !known_series.contains(*name)) {
         Some(name) => Err(CliError::Usage(format!(
-            "no backup belongs to a series {name:?}; there are {}",
+            "there is no series named {name:?}; the existing series are {}",
             known_series.into_iter().collect::<Vec<_>>().join(", ")
         ))),
         None => Ok(exit),

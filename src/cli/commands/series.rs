@@ -14,26 +14,54 @@ use veritar_verify::document::SeriesDecisions;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "Examples:
+  # List the series in a directory
+  veritar series /backups
+
+  # Protect an archive from deletion
+  veritar series /backups --hold 'shop.tar.gpg=before the upgrade'
+
+  # Stop expecting backups of a series
+  veritar series /backups --end command/web1/shop
+
+Exit codes: 0 if the changes were saved. Without options, the exit code is the
+same as for `veritar status`.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct SeriesArgs {
-    /// Folder with archives and their receipts, also in an object store, such as s3://BUCKET/backups/
-    #[arg(value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    /// Directory with archives and their receipts
+    ///
+    /// The directory can also be in an object store, such as s3://BUCKET/backups/.
+    #[arg(value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folder: Target,
-    /// Let the host and the passphrase or key of the newest archive replace those of the older archives that exist now
-    /// (repeatable)
+    /// Accept a changed host, passphrase or key
+    ///
+    /// The newest archive of the series can then replace the existing archives that have a different host, passphrase
+    /// or key, so the retention policy can delete them. This option can be repeated.
     #[arg(long, value_name = "SERIES")]
     accept: Vec<String>,
-    /// Let a series go on under the name of a later one, such as that of a new host (repeatable)
+    /// Continue the series OLD under the name NEW
+    ///
+    /// Use this when a backup has moved to a new host, for example. This option can be repeated.
     #[arg(long = "continue", value_name = "OLD=NEW")]
     continued: Vec<String>,
-    /// Expect no more backups of a series; `veritar prune` still applies to it (repeatable)
+    /// Mark a series as ended
+    ///
+    /// `veritar status` then expects no new backups of the series. `veritar prune` still applies to it. This option can
+    /// be repeated.
     #[arg(long, value_name = "SERIES")]
     end: Vec<String>,
-    /// Hold an archive, so that no option deletes it; the reason is shown (repeatable)
+    /// Protect an archive from deletion
+    ///
+    /// No --keep option deletes an archive that is on hold. The reason is shown in the list of series. This option can
+    /// be repeated.
     #[arg(long, value_name = "ARCHIVE[=REASON]")]
     hold: Vec<String>,
-    /// Hold an archive no longer (repeatable)
+    /// Remove the hold from an archive
+    ///
+    /// This option can be repeated.
     #[arg(long, value_name = "ARCHIVE")]
     release: Vec<String>,
 }
@@ -76,10 +104,12 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
     let known = |name: &str| {
         names.get(name).map(|name| (*name).to_owned()).ok_or_else(|| {
             if names.is_empty() {
-                return CliError::Usage("the folder has no receipts; check that the disk is mounted".to_owned());
+                return CliError::Usage("the directory has no receipts; check that the disk is mounted".to_owned());
             }
             let names = names.iter().copied().collect::<Vec<_>>().join(", ");
-            CliError::Usage(format!("no backup here belongs to a series {name:?}; there are {names}"))
+            CliError::Usage(format!(
+                "there is no series named {name:?} in this directory; the existing series are {names}"
+            ))
         })
     };
 
@@ -106,7 +136,9 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
     for typed in &args.hold {
         let (archive, reason) = parse_hold(typed);
         if !history.receipts.iter().any(|receipt| receipt.archive == archive) {
-            return Err(CliError::Usage(format!("no archive here has the name {archive:?} and a receipt")));
+            return Err(CliError::Usage(format!(
+                "there is no archive named {archive:?} with a receipt in this directory"
+            )));
         }
         decisions.held.insert(archive.to_owned(), reason.to_owned());
     }
@@ -114,7 +146,7 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         let name = base_name_str(archive);
         let was_held = decisions.held.remove(name).is_some() || history.is_held(name);
         if !was_held {
-            return Err(CliError::Usage(format!("nobody holds an archive with the name {archive:?}")));
+            return Err(CliError::Usage(format!("there is no hold on an archive named {archive:?}")));
         }
     }
     Ok(decisions)

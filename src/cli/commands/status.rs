@@ -16,17 +16,39 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::json_layout::{JsonLayout, JsonOutput};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "Examples:
+  # Check that every nightly backup is up to date
+  veritar status /backups --max-age 26h
+
+  # Write metrics for Prometheus
+  veritar status /backups --quiet --report prometheus=backups.prom
+
+Exit codes: 0 if all series are good, 1 if a backup is missing, too old or has
+failed, 2 for a usage error, 3 if there are no receipts or an age is unknown,
+and 4 if a file could not be read or written.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct StatusArgs {
-    /// Folders with archives and their receipts, also in an object store, such as s3://BUCKET/backups/
-    #[arg(required = true, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    /// Directories with archives and their receipts
+    ///
+    /// A directory can also be in an object store, such as s3://BUCKET/backups/.
+    #[arg(required = true, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folders: Vec<Target>,
-    /// Exit with 1 if the last good backup of a series is older, such as 26h or 8d
+    /// Fail if a series has no good backup this recent
+    ///
+    /// Give a duration such as 26h or 8d. A number without a unit means days.
+    ///
+    /// Use `status` to monitor backups that `veritar backup` writes. It reads only receipts, so it is fast and needs no
+    /// passphrase, but it cannot see damage inside an archive. Use `veritar verify --max-age` to read the archives too,
+    /// or if another program wrote them. Use `veritar audit --max-age` to check that a Docker cluster can be restored.
     #[arg(long, value_name = "AGE", value_parser = values::duration)]
     max_age: Option<Duration>,
-    /// Exit with 1 if this product or series has no backup, or if there are fewer than this number of series
-    /// (repeatable)
+    /// Require a product, a series or N series
+    ///
+    /// With a name, the status fails if that product or series has no backup. With a number, it fails if there are
+    /// fewer series. This option can be repeated.
     #[arg(long, value_name = "NAME|N")]
     expect: Vec<String>,
     #[command(flatten)]
@@ -34,8 +56,10 @@ pub(crate) struct StatusArgs {
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: StatusFormat,
-    /// Also write a report to a file: text=PATH, json=PATH or prometheus=PATH (repeatable). Only an earlier report is
-    /// replaced
+    /// Also write a report to a file
+    ///
+    /// FORMAT is text, json, jsonl or prometheus. veritar only overwrites an empty file or one of its own reports. This
+    /// option can be repeated.
     #[arg(long, value_name = "FORMAT=PATH")]
     report: Vec<String>,
     /// Print nothing if all backups are up to date

@@ -37,29 +37,43 @@ const RUN_OPTIONS: &[&str] = &["dry-run", "format", "verbose", "quiet", "color",
 
 const MAX_PLAN_BYTES: u64 = 1 << 20;
 
+const EXAMPLES: &str = "Examples:
+  # Show what the plan would do
+  veritar backup all --plan backups.toml --dry-run
+
+  # Run all backups, even if one of them fails
+  veritar backup all --plan backups.toml --keep-going";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct AllArgs {
-    /// TOML file with a table for each backup (`[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]`,
-    /// `[command]`; `[[command]]` for several) and `[common]` for all; keys are the options of `veritar backup` without
-    /// dashes
+    /// TOML file that describes the backups
+    ///
+    /// The file has a table for each backup: `[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]` or
+    /// `[command]`. Write `[[command]]` for several backups of one kind. The keys in `[common]` apply to all backups.
+    ///
+    /// The keys are the options of `veritar backup` without the leading dashes, such as `keep-within = "36h"`.
+    /// Notification options in the plan apply to each backup, and those on the command line apply to the entire run.
     #[arg(long, value_name = "FILE")]
     plan: PathBuf,
     /// Continue with the next backup after a failure
     #[arg(long)]
     keep_going: bool,
-    /// Print what the backups would do, without doing it
+    /// Show what the backups would do, without doing it
     #[arg(long)]
     dry_run: bool,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: ReportFormat,
-    /// Also show informational findings
+    /// Show every step, detail and finding
     #[arg(long, short)]
     verbose: bool,
-    /// Do not show progress, and print nothing if all backups succeed without new warnings
+    /// Print only failures and new warnings
     #[arg(long, short)]
     quiet: bool,
-    /// Check the plan, and send a test to everyone who is told of a failure, without a backup
+    /// Check the plan and send a test notification
+    ///
+    /// Every recipient of failure notifications gets the test. No backup runs.
     #[arg(long, conflicts_with = "dry_run")]
     test_notify: bool,
     /// For the whole run; in the plan, the same options work for each backup
@@ -179,7 +193,7 @@ fn test_notifications(run_notifier: &Arc<Notifier>, backups: &[PlannedBackup]) -
     let backup_notifiers = backups.iter().map(|backup| &backup.notifier);
     let notifiers: Vec<_> = backup_notifiers.chain([run_notifier]).filter(|notifier| notifier.is_set()).collect();
     if notifiers.is_empty() {
-        return Err(CliError::Usage("nobody is told of a failure; set --notify or --ping-file".to_owned()));
+        return Err(CliError::Usage("no notifications are configured; set --notify or --ping-file".to_owned()));
     }
     let failed = notifiers.iter().filter(|notifier| !notifier.test()).count();
     let mut out = output::standard();

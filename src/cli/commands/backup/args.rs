@@ -22,7 +22,16 @@ use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
 use crate::cli::args::{CheckArgs, ReportFormat, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
 
+const EXAMPLES: &str = r"Examples:
+  # Back up a directory
+  veritar backup command --name site --path /srv/site --to /backups \
+    --passphrase-file pass
+
+  # Run all backups of a plan
+  veritar backup all --plan backups.toml";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Backup {
     #[command(subcommand)]
     pub(super) command: BackupCommand,
@@ -32,28 +41,44 @@ pub(crate) struct Backup {
 pub(super) enum BackupCommand {
     #[command(flatten)]
     Product(Box<ProductCommand>),
-    /// Run the backups of a plan, in the order Swarm, UCP, DTR, images, others
+    /// Run all backups of a plan file
+    ///
+    /// The backups run in the order Swarm, UCP, DTR, images, others.
     All(AllArgs),
-    /// Started by `veritar backup swarm` to start the engine again
+    /// Restart the engine (used internally by `veritar backup swarm`)
     #[command(hide = true)]
     RestartEngine,
 }
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ProductCommand {
-    /// Back up the Swarm directory of a manager; stops the engine and starts it again
+    /// Back up the Swarm state of a manager (stops its engine)
+    ///
+    /// veritar stops the Docker engine, packs the Swarm directory, and starts the engine again.
     Swarm(SwarmArgs),
-    /// Back up UCP / MKE with its own backup command, in a container on a manager
+    /// Back up UCP / MKE with its own backup command
+    ///
+    /// The command runs in a container on a manager.
     Ucp(UcpArgs),
-    /// Back up UCP through its HTTPS API; UCP writes a file on a manager, which is read from a mounted directory
+    /// Back up UCP / MKE through its HTTPS API
+    ///
+    /// UCP writes a file on a manager, and veritar reads that file from a mounted directory.
     UcpApi(UcpApiArgs),
-    /// Back up the metadata of DTR / MSR 2 with its own backup command, in a container
+    /// Back up the metadata of DTR / MSR 2
+    ///
+    /// DTR's own backup command runs in a container. Back up the images separately with `veritar backup images`.
     Dtr(DtrArgs),
-    /// Back up the metadata of MSR 3 with its own backup command, in its Kubernetes cluster
+    /// Back up the metadata of MSR 3
+    ///
+    /// MSR's own backup command runs in its Kubernetes cluster. Back up the images separately with `veritar backup
+    /// images`.
     Msr(MsrArgs),
-    /// Back up the images of a registry, from the volume of a DTR replica, a directory, or a PersistentVolumeClaim
+    /// Back up the images of a registry
+    ///
+    /// The images are read from the volume of a DTR replica, a directory, or a PersistentVolumeClaim. The default is
+    /// the DTR replica on this node.
     Images(ImagesArgs),
-    /// Back up what any other program writes, such as pg_dump, or a folder
+    /// Back up a file, a directory or the output of a program
     #[command(mut_arg("name", CommandArgs::name))]
     Command(CommandArgs),
 }
@@ -65,60 +90,93 @@ type Redundancy = Option<Percent>;
 /// Options of all products.
 #[derive(Debug, ClapArgs)]
 pub(super) struct CommonArgs {
-    /// Existing directory to write the archive to, or a folder in an object store, such as s3://BUCKET/backups/
+    /// Directory to write the archive to
+    ///
+    /// The directory must exist. It can also be in an object store, such as s3://BUCKET/backups/.
     #[arg(long, value_name = "DIRECTORY", value_parser = OsStringValueParser::new().try_map(Target::parse))]
     pub(super) to: Target,
-    /// Refuse to run unless this directory, which holds the target, is a mount point
+    /// Refuse to run unless this directory is mounted
+    ///
+    /// Give the mount point that contains the directory of --to.
     #[arg(long, value_name = "DIRECTORY", help_heading = "Publishing")]
+    #[arg(hide_short_help = true)]
     pub(super) require_mount: Option<PathBuf>,
-    /// Wait this long while another run uses the target directory
+    /// How long to wait if another run has locked the target
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "0", help_heading = "Publishing")]
     #[arg(value_parser = values::seconds(0..=u32::MAX))]
+    #[arg(hide_short_help = true)]
     pub(super) retry_lock: u32,
-    /// Name of the archive, without extension [default: product, version, host and time]
+    /// File name of the archive, without extension
+    ///
+    /// The default consists of the product, version, host and time. The name must be different for every run. To name
+    /// the series instead, use --series.
     #[arg(long = "archive-name", alias = "name", value_name = "NAME")]
+    #[arg(hide_short_help = true)]
     pub(super) name: Option<String>,
-    /// Compression: none, gzip or zstd, optionally with a level as in gzip:9
+    /// none, gzip or zstd
+    ///
+    /// A compression level can follow the format, as in gzip:9.
     #[arg(long, value_name = "FORMAT", default_value = "none", help_heading = "Compression and encryption")]
     pub(super) compress: String,
-    /// File with OpenPGP certificates to encrypt to (repeatable); can be combined with a passphrase
+    /// Encrypt to the OpenPGP certificates in this file
+    ///
+    /// This option can be repeated, and can be combined with a passphrase.
     #[arg(long, value_name = "FILE", help_heading = "Compression and encryption")]
     pub(super) recipient: Vec<PathBuf>,
-    /// Version of the encrypted OpenPGP packet (SEIPD): 1 for gpg, 2 for RFC 9580
+    /// Version of the OpenPGP encryption format (SEIPD)
+    ///
+    /// Version 1 works with gpg. Version 2 is defined in RFC 9580.
     #[arg(long, value_name = "VERSION", default_value = "1", help_heading = "Compression and encryption")]
+    #[arg(hide_short_help = true)]
     pub(super) seipd: Seipd,
-    /// Do not encrypt the archive, although it contains keys and passwords
+    /// Do not encrypt the archive
+    ///
+    /// Anyone who can read the archive can then read the keys and passwords in it.
     #[arg(long, help_heading = "Compression and encryption", conflicts_with = "recipient")]
     pub(super) unencrypted: bool,
-    /// Read the archive from the disk or store again before writing its receipt
+    /// Read the stored archive back before writing its receipt
     #[arg(long, help_heading = "Publishing")]
+    #[arg(hide_short_help = true)]
     pub(super) read_back: bool,
-    /// Protect the archive and its receipt in S3 from deletion: governance:30d, or compliance:30d, which nobody can end
-    /// early
+    /// Protect the archive and its receipt from deletion in S3
+    ///
+    /// Give a mode and a duration, such as governance:30d or compliance:12w. Nobody can end a compliance lock early. A
+    /// number without a unit means days.
     #[arg(long, value_name = "MODE:DURATION", help_heading = "Publishing", value_parser = object_lock)]
+    #[arg(hide_short_help = true)]
     pub(super) object_lock: Option<ObjectLock>,
-    /// Write PAR2 files of this size beside the archive, such as 5%, with which `veritar repair` or `par2` mend it
-    /// after damage
+    /// Write PAR2 recovery data of this size, such as 5%
+    ///
+    /// The PAR2 files are stored next to the archive. `veritar repair` and `par2` can use them to repair damage.
     #[arg(long, value_name = "PERCENT", env = "VERITAR_REDUNDANCY", default_value = "none", help_heading = "Publishing", value_parser = values::redundancy)]
+    #[arg(hide_short_help = true)]
     pub(super) redundancy: Redundancy,
     #[command(flatten)]
     pub(super) keep: KeepArgs,
-    /// Name of the series, instead of one made of product, cluster and host. For containers, whose host name changes
+    /// Name of the series that the archive belongs to
+    ///
+    /// By default, the name consists of the product, cluster and host. Set it in containers, whose host name changes.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "NAME")]
+    #[arg(hide_short_help = true)]
     series: Option<String>,
-    /// Delete an archive that fails, instead of keeping it as NAME.failed
+    /// Delete a failed archive instead of keeping NAME.failed
     #[arg(long, help_heading = "Publishing")]
+    #[arg(hide_short_help = true)]
     pub(super) discard_failed: bool,
-    /// Keep only the newest N archives of the same series that failed
+    /// Keep only the newest N failed archives of the series
     #[arg(long, value_name = "N", help_heading = "Publishing", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "discard_failed")]
+    #[arg(hide_short_help = true)]
     pub(super) keep_failed: Option<u32>,
-    /// Print what the backup would do, without doing it
+    /// Show what the backup would do, without doing it
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(hide_short_help = true)]
     pub(super) format: ReportFormat,
-    /// Also show informational findings
+    /// Show every step, detail and finding
     #[arg(long, short)]
     pub(super) verbose: bool,
     #[command(flatten)]

@@ -15,26 +15,53 @@ use crate::cli::args::secrets;
 use crate::cli::args::values;
 use crate::cli::terminal::exit::CliError;
 
+const EXAMPLES: &str = r"Examples:
+  # Back up a directory, and keep the last 7 archives
+  veritar backup command --name site --path /srv/site --to /backups \
+    --passphrase-file pass --keep-last 7
+
+  # Back up a PostgreSQL database
+  veritar backup command --name shop --to /backups --passphrase-file pass \
+    -- pg_dump -Fc shop";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct CommandArgs {
-    /// File or folder that the command writes, instead of standard output; without a command, it is backed up as it is
+    /// File or directory to back up
+    ///
+    /// With a command, veritar backs up this path after the command has written it, instead of the command's standard
+    /// output. If the command created the path, veritar deletes it after the backup.
     #[arg(long, value_name = "PATH")]
     path: Option<PathBuf>,
-    /// The command as one text, with quotes as in a shell; for plans
+    /// The command as a single string, for plan files
+    ///
+    /// Quotes work as in a shell, but the command is not run by a shell.
     #[arg(long, value_name = "COMMAND")]
+    #[arg(hide_short_help = true)]
     run: Option<String>,
-    /// Suffix of the archive, such as sql [default: that of the file, or tar for a folder]
+    /// File extension of the archive, such as sql
+    ///
+    /// The default is the extension of the file in --path, or tar for a directory.
     #[arg(long, value_name = "SUFFIX")]
+    #[arg(hide_short_help = true)]
     suffix: Option<String>,
-    /// File that the command gets at standard input, such as one with a passphrase
+    /// File to pass to the command on standard input
+    ///
+    /// Use it to give the command a passphrase, for example.
     #[arg(long, value_name = "FILE", help_heading = "Secrets")]
+    #[arg(hide_short_help = true)]
     stdin_file: Option<PathBuf>,
-    /// Timeout without output from the command
+    /// Fail if the command prints nothing for this long
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,
-    /// The command and its arguments; no shell runs it, so pipes need `bash -c 'set -o pipefail; …'`
+    /// Program that writes the backup, and its arguments
+    ///
+    /// The program is not run by a shell. For a pipeline, use `bash -c 'set -o pipefail; …'`.
     #[arg(last = true, value_name = "COMMAND", conflicts_with = "run")]
     command: Vec<OsString>,
 }
@@ -57,7 +84,9 @@ impl CommandArgs {
         };
         if command.is_none() && self.path.is_none() {
             return Err(CliError::Usage(
-                "nothing to back up; give a command after `--`, such as `-- pg_dump -Fc shop`, or a file or folder with --path".to_owned(),
+                "nothing to back up; give a command after `--`, such as `-- pg_dump -Fc shop`, or a file or \
+                 directory with --path"
+                    .to_owned(),
             ));
         }
         let input = self.stdin_file.as_ref().map(|path| secrets::whole_secret("input file", path)).transpose()?;
@@ -85,8 +114,8 @@ fn parse_without_shell(text: &str) -> Result<Command, CliError> {
     match command.args.iter().find(is_operator) {
         None => Ok(command),
         Some(word) => Err(CliError::Usage(format!(
-            "no shell runs {text:?}, so it cannot contain {}; use `bash -c 'set -o pipefail; …'`, or leave compression to \
-             --compress",
+            "{text:?} is not run by a shell, so it cannot contain {}; use `bash -c 'set -o pipefail; …'`, \
+             or compress the output with --compress",
             word.display()
         ))),
     }

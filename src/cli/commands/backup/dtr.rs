@@ -16,45 +16,82 @@ use crate::cli::terminal::exit::CliError;
 /// The maximum size of a file with CA certificates.
 const MAX_CA_BYTES: u64 = 1 << 20;
 
+const EXAMPLES: &str = r"Examples:
+  # Back up the replica on this node
+  veritar backup dtr --ucp-url https://ucp.example \
+    --ucp-username admin --ucp-password-file admin --ucp-ca ca.pem \
+    --to /backups --passphrase-file pass
+
+  # Show the steps without running them
+  veritar backup dtr --ucp-url https://ucp.example \
+    --ucp-username admin --ucp-password-file admin --ucp-ca ca.pem \
+    --to /backups --passphrase-file pass --dry-run";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct DtrArgs {
-    /// Address of an engine, as for `docker -H` [default: that of the Docker client]
+    /// Address of the Docker engine, as for `docker -H`
+    ///
+    /// By default, the Docker client chooses the address.
     #[arg(long, value_name = "URL")]
+    #[arg(hide_short_help = true)]
     host: Option<OsString>,
-    /// Docker client
+    /// Docker client program
     #[arg(long, value_name = "PROGRAM", default_value = "docker")]
+    #[arg(hide_short_help = true)]
     docker: OsString,
-    /// Image of DTR without tag, such as mirantis/dtr [default: that of the running replica]
+    /// DTR image without a tag, such as mirantis/dtr
+    ///
+    /// The default is the image of the running replica.
     #[arg(long, value_name = "IMAGE")]
+    #[arg(hide_short_help = true)]
     image: Option<String>,
-    /// Version of DTR [default: that of the running replica]
+    /// Version of DTR
+    ///
+    /// The default is the version of the running replica.
     #[arg(long, value_name = "VERSION")]
+    #[arg(hide_short_help = true)]
     dtr_version: Option<String>,
-    /// ID of the replica to back up, 12 hexadecimal digits; use the same one for all backups [default: the running one]
+    /// ID of the replica to back up (12 hexadecimal digits)
+    ///
+    /// Use the same replica for all backups. The default is the running replica.
     #[arg(long, value_name = "ID")]
+    #[arg(hide_short_help = true)]
     replica: Option<String>,
-    /// URL of UCP, such as `https://ucp.example:443`
+    /// URL of UCP, such as `https://ucp.example`
     #[arg(long, value_name = "URL")]
     ucp_url: String,
     /// User name of a UCP administrator
     #[arg(long, value_name = "NAME")]
     ucp_username: String,
-    /// File whose first line is the administrator's password
+    /// File with the administrator's password
+    ///
+    /// The password is the first line of the file.
     #[arg(long, value_name = "FILE", help_heading = "Secrets")]
     ucp_password_file: PathBuf,
     #[command(flatten)]
     trust: TrustArgs,
-    /// curl program, which downloads the CA certificate for --pin-ucp-ca
+    /// curl program that --pin-ucp-ca uses
     #[arg(long, value_name = "PROGRAM", default_value = "curl", help_heading = "Trust")]
+    #[arg(hide_short_help = true)]
     curl: OsString,
-    /// Stop DTR's database during the backup, for a more consistent archive
+    /// Stop DTR's database during the backup
+    ///
+    /// This makes the archive more consistent.
     #[arg(long)]
+    #[arg(hide_short_help = true)]
     offline_backup: bool,
-    /// Leave out the results of vulnerability scans (2.9.18 and later)
+    /// Leave out the results of vulnerability scans
+    ///
+    /// This requires DTR 2.9.18 or later.
     #[arg(long)]
+    #[arg(hide_short_help = true)]
     ignore_scan_data: bool,
-    /// Timeout without output from DTR
+    /// Fail if DTR prints nothing for this long
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,
@@ -64,14 +101,23 @@ pub(super) struct DtrArgs {
 #[derive(Debug, ClapArgs)]
 #[group(required = true, multiple = false)]
 struct TrustArgs {
-    /// PEM file with UCP's CA certificate; `curl --insecure https://UCP/ca` downloads it without verification
+    /// PEM file with UCP's CA certificate
+    ///
+    /// `curl --insecure https://UCP/ca` downloads the certificate without verifying it. One of --ucp-ca, --pin-ucp-ca
+    /// and --ucp-insecure-tls is required.
     #[arg(long, value_name = "FILE", help_heading = "Trust")]
     ucp_ca: Option<PathBuf>,
-    /// The same, but a missing file is created with the CA certificate that UCP sends, without verification
+    /// Like --ucp-ca, but download the file if it is missing
+    ///
+    /// The first download is not verified.
     #[arg(long, value_name = "FILE", help_heading = "Trust")]
+    #[arg(hide_short_help = true)]
     pin_ucp_ca: Option<PathBuf>,
-    /// Do not verify UCP's certificate; another server could then get the password
+    /// Do not verify UCP's certificate
+    ///
+    /// Another server could then obtain the password.
     #[arg(long, help_heading = "Trust")]
+    #[arg(hide_short_help = true)]
     ucp_insecure_tls: bool,
 }
 

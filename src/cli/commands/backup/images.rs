@@ -9,26 +9,48 @@ use veritar_backup::{Command, ImageSource, Images, ImagesOptions, Product};
 use super::args::CommonArgs;
 use super::kubernetes::ClusterArgs;
 
+const EXAMPLES: &str = r"Examples:
+  # Back up the images of the DTR replica on this node
+  veritar backup images --to /backups --passphrase-file pass
+
+  # Back up the storage directory of a registry
+  veritar backup images --directory /srv/registry \
+    --to /backups --passphrase-file pass";
+
 /// Without options, the images are those of the DTR replica on this node.
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct ImagesArgs {
-    /// Docker volume with the images [default: that of the replica]
+    /// Docker volume that contains the images
+    ///
+    /// The default is the volume of the replica.
     #[arg(long, value_name = "NAME")]
     volume: Option<String>,
-    /// ID of the DTR replica, 12 hexadecimal digits [default: the one on this node]
+    /// ID of the DTR replica (12 hexadecimal digits)
+    ///
+    /// The default is the replica on this node.
     #[arg(long, value_name = "ID")]
+    #[arg(hide_short_help = true)]
     replica: Option<String>,
-    /// Directory that contains docker/registry/v2; with --volume, the archive is restored to that volume
+    /// Directory that contains docker/registry/v2
+    ///
+    /// If you also set --volume, the archive is packed so that it can be restored to that volume.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "replica")]
     directory: Option<PathBuf>,
-    /// PersistentVolumeClaim of the images of MSR 3; this machine must have access to its volume
+    /// PersistentVolumeClaim with the images of MSR 3
+    ///
+    /// This machine must have access to the volume of the claim.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["volume", "replica", "directory"])]
     claim: Option<String>,
-    /// Address of the engine, as for `docker -H` [default: that of the Docker client]
+    /// Address of the Docker engine, as for `docker -H`
+    ///
+    /// By default, the Docker client chooses the address.
     #[arg(long, value_name = "URL")]
+    #[arg(hide_short_help = true)]
     host: Option<OsString>,
-    /// Docker client
+    /// Docker client program
     #[arg(long, value_name = "PROGRAM", default_value = "docker")]
+    #[arg(hide_short_help = true)]
     docker: OsString,
     #[command(flatten)]
     cluster: ClusterArgs,

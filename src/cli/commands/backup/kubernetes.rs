@@ -9,12 +9,19 @@ use veritar_backup::{Command, KubernetesCluster};
 pub(super) struct ClusterArgs {
     /// kubectl program
     #[arg(long, value_name = "PROGRAM", default_value = "kubectl", help_heading = "Kubernetes")]
+    #[arg(hide_short_help = true)]
     kubectl: OsString,
-    /// Context of the kubeconfig [default: the current one]
+    /// kubeconfig context to use
+    ///
+    /// The default is the current context.
     #[arg(long, value_name = "NAME", help_heading = "Kubernetes")]
+    #[arg(hide_short_help = true)]
     context: Option<String>,
-    /// Namespace [default: that of the context]
+    /// Kubernetes namespace
+    ///
+    /// The default is the namespace of the context.
     #[arg(long, value_name = "NAME", help_heading = "Kubernetes")]
+    #[arg(hide_short_help = true)]
     namespace: Option<String>,
 }
 

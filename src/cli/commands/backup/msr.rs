@@ -9,19 +9,38 @@ use super::args::CommonArgs;
 use super::kubernetes::ClusterArgs;
 use crate::cli::args::values;
 
+const EXAMPLES: &str = "Examples:
+  # Back up MSR in the current context
+  veritar backup msr --to /backups --passphrase-file pass
+
+  # Back up MSR in another namespace
+  veritar backup msr --namespace registry --to /backups --passphrase-file pass";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct MsrArgs {
-    /// Name of the installation; its API is the deployment NAME-api
+    /// Name of the MSR installation
+    ///
+    /// The backup command runs in the deployment NAME-api.
     #[arg(long, value_name = "NAME", default_value = "msr")]
     installation: String,
-    /// Leave out the results of vulnerability scans, which are large and can be created again
+    /// Leave out the results of vulnerability scans
+    ///
+    /// The results are large, and MSR can create them again.
     #[arg(long)]
     ignore_scan_data: bool,
-    /// PersistentVolumeClaim of the images; the receipt says where they are stored [default: name of the installation]
+    /// PersistentVolumeClaim that contains the images
+    ///
+    /// The images are not backed up, but the receipt records where they are stored. The default is the name of the
+    /// installation.
     #[arg(long, value_name = "NAME")]
+    #[arg(hide_short_help = true)]
     claim: Option<String>,
-    /// Timeout without output from MSR
+    /// Fail if MSR prints nothing for this long
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]
     cluster: ClusterArgs,

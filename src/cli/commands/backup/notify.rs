@@ -40,25 +40,35 @@ const MAX_SUMMARY_BYTES: usize = 10_000;
 
 #[derive(Debug, ClapArgs)]
 pub(super) struct NotifyArgs {
-    /// Command to run after a run that failed or has a new warning, and at once if the engine does not start again. It
-    /// gets the receipt as JSON on standard input, and VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY; quotes
-    /// work as in a shell, but no shell runs it
+    /// Command to run after a failure or a new warning
+    ///
+    /// The command also runs immediately if the Docker engine fails to restart. It receives the receipt as JSON on
+    /// standard input, and the variables VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY. Quotes work as in a
+    /// shell, but the command is not run by a shell.
     #[arg(long, value_name = "COMMAND", help_heading = "Notifications")]
+    #[arg(hide_short_help = true)]
     pub(super) notify: Option<String>,
-    /// When to run the command
+    /// When to run the --notify command
     #[arg(long, value_name = "WHEN", default_value = "failure", help_heading = "Notifications")]
+    #[arg(hide_short_help = true)]
     pub(super) notify_on: NotifyOn,
-    /// Monitor to report start, success and failure to: the ping URL of Healthchecks, or the push URL of Uptime Kuma
+    /// Report start, success and failure to this URL
+    ///
+    /// Give the ping URL of Healthchecks, or the push URL of Uptime Kuma.
     #[arg(long, value_name = "URL", help_heading = "Notifications")]
+    #[arg(hide_short_help = true)]
     pub(super) ping: Option<String>,
-    /// File with that URL in its first line, so that other users of this machine cannot see it
+    /// Read the --ping URL from the first line of this file
+    ///
+    /// This hides the URL from other users of this machine.
     #[arg(long, value_name = "FILE", help_heading = "Notifications", conflicts_with = "ping")]
+    #[arg(hide_short_help = true)]
     pub(super) ping_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum NotifyOn {
-    /// After a run that did not succeed, or has a warning that the last good backup did not have
+    /// After a failed run, or a warning that the last good backup did not have
     Failure,
     /// After every run
     Always,
@@ -231,7 +241,10 @@ fn missing_program_warning(program: &OsString) -> Option<String> {
         return None;
     }
     let program = escaped_message(&program.to_string_lossy());
-    Some(format!("nobody will hear of a failure: --notify names `{program}`, which is no program here"))
+    Some(format!(
+        "failures cannot be reported, because the program `{program}` was not found or is not \
+        executable; check --notify"
+    ))
 }
 
 /// Whether `program` is an executable file, searched in `PATH` as a shell would do.

@@ -62,8 +62,8 @@ fn shared_series(entries: &[PlanEntry], keys: &[Option<SeriesKey<'_>>], position
     // The digest is added only if the title is ambiguous, because the digest changes when the user edits the entry.
     let plan_entry = if is_title_shared { format!("{} {}", entry.title(), entry.digest()) } else { entry.title() };
     let warning = format!(
-        "several backups of the plan belong to the series {}; each keeps its own archives, but `veritar status` \
-         shows them as one; give each its own name or series",
+        "several backups of the plan belong to the series {}, so `veritar status` shows them as one, \
+         although each keeps its own archives; give each its own name or series",
         escaped_message(key.name)
     );
     Some(SharedSeries { plan_entry, warning: has_earlier_entry.then_some(warning) })

@@ -150,7 +150,7 @@ pub(super) fn summary(result: &BackupResult) -> String {
 /// Prints the generic steps of a backup, for a dry run in which the product could not be queried.
 pub(super) fn outline(steps: &[PlannedStep]) -> Result<(), CliError> {
     let write = |out: &mut dyn Write| {
-        writeln!(out, "nothing was changed; when this is mended, the backup will")?;
+        writeln!(out, "nothing was changed; after you fix this error, the backup will")?;
         for (index, step) in steps.iter().enumerate() {
             writeln!(out, "{:>3}. {}", index + 1, escaped_message(&step.to_string()))?;
         }
@@ -187,10 +187,10 @@ fn preview_steps(preview: &Preview, options: &BackupOptions) -> Vec<String> {
     }
     if let Some(lock) = options.object_lock {
         let duration = human_duration(i64::try_from(lock.duration.as_secs()).unwrap_or(i64::MAX));
-        steps.push(format!("lock both for {duration} ({})", lock.mode.as_str()));
+        steps.push(format!("lock the archive and its receipt for {duration} ({})", lock.mode.as_str()));
     }
     if let Some(percent) = options.redundancy {
-        steps.push(format!("write PAR2 files with {percent} redundancy beside the archive"));
+        steps.push(format!("write PAR2 files with {percent} redundancy next to the archive"));
     }
 
     let expired = preview.expired.archives.iter().chain(&preview.expired_failed.archives);

@@ -14,40 +14,77 @@ use crate::cli::args::values;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "Examples:
+  # Show the steps without stopping the engine
+  veritar backup swarm --to /backups --passphrase-file pass --dry-run
+
+  # Back up this manager, and keep the last 7 archives
+  veritar backup swarm --to /backups --passphrase-file pass --keep-last 7";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct SwarmArgs {
-    /// Address of the engine, as for `docker -H` [default: that of the Docker client]
+    /// Address of the Docker engine, as for `docker -H`
+    ///
+    /// By default, the Docker client chooses the address.
     #[arg(long, value_name = "URL")]
+    #[arg(hide_short_help = true)]
     host: Option<OsString>,
-    /// Docker client
+    /// Docker client program
     #[arg(long, value_name = "PROGRAM", default_value = "docker")]
+    #[arg(hide_short_help = true)]
     docker: OsString,
-    /// Command that stops the engine; quotes work as in a shell, but no shell runs it
+    /// Command that stops the engine
+    ///
+    /// Quotes work as in a shell, but the command is not run by a shell.
     #[arg(long, value_name = "COMMAND", default_value = "systemctl stop docker")]
+    #[arg(hide_short_help = true)]
     stop_command: String,
-    /// Command that starts the engine; also runs after errors
+    /// Command that starts the engine
+    ///
+    /// It also runs if the backup fails.
     #[arg(long, value_name = "COMMAND", default_value = "systemctl start docker")]
+    #[arg(hide_short_help = true)]
     start_command: String,
-    /// Timeout for each of these commands without output, and for the engine to answer after its start
+    /// Fail if a command prints nothing for this long
+    ///
+    /// This applies to the Docker client and to the stop and start commands. It also limits the wait for the engine
+    /// after its restart. Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "120", value_parser = values::seconds(1..=86400))]
+    #[arg(hide_short_help = true)]
     stall_timeout: u32,
-    /// Longest time for which the engine can be stopped. After that it is started, and the backup fails
+    /// Longest engine downtime
+    ///
+    /// After this time, veritar starts the engine and the backup fails. Give a duration such as 90s, 10m or 2h. A
+    /// number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
     max_downtime: u32,
     /// Stop the engine even if the swarm loses its quorum
     #[arg(long)]
+    #[arg(hide_short_help = true)]
     allow_quorum_loss: bool,
-    /// Swarm directory [default: `swarm` in the engine's root directory]
+    /// Swarm directory to back up
+    ///
+    /// The default is `swarm` in the engine's root directory.
     #[arg(long, value_name = "DIRECTORY")]
+    #[arg(hide_short_help = true)]
     directory: Option<PathBuf>,
-    /// Path of the directory in the archive [default: its own path, without the leading slash]
+    /// Path of the Swarm directory inside the archive
+    ///
+    /// The default is its path on this machine, without the leading slash.
     #[arg(long, value_name = "PATH")]
+    #[arg(hide_short_help = true)]
     prefix: Option<OsString>,
-    /// Keep the engine running; files in the archive can then be inconsistent
+    /// Keep the engine running during the backup
+    ///
+    /// The files in the archive can then be inconsistent.
     #[arg(long)]
     live: bool,
-    /// Leave an autolocked manager locked after the restart, and unlock it by hand
+    /// Do not unlock an autolocked manager after the restart
+    ///
+    /// You must then unlock it yourself with `docker swarm unlock`.
     #[arg(long)]
+    #[arg(hide_short_help = true)]
     leave_locked: bool,
     #[command(flatten)]
     pub(super) common: CommonArgs,

@@ -13,35 +13,65 @@ use super::docker_client;
 use crate::cli::args::values;
 use crate::cli::terminal::exit::CliError;
 
+const EXAMPLES: &str = "Examples:
+  # Back up UCP on this manager
+  veritar backup ucp --to /backups --passphrase-file pass
+
+  # Let UCP encrypt the archive, for its own restore command
+  veritar backup ucp --to /backups --passphrase-file pass --encrypt-by-product";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct UcpArgs {
-    /// Address of the manager's engine, as for `docker -H` [default: that of the Docker client]
+    /// Address of the Docker engine, as for `docker -H`
+    ///
+    /// By default, the Docker client chooses the address.
     #[arg(long, value_name = "URL")]
+    #[arg(hide_short_help = true)]
     host: Option<OsString>,
-    /// Docker client
+    /// Docker client program
     #[arg(long, value_name = "PROGRAM", default_value = "docker")]
+    #[arg(hide_short_help = true)]
     docker: OsString,
-    /// Image of UCP without tag, such as mirantis/ucp [default: that of the running UCP]
+    /// UCP image without a tag, such as mirantis/ucp
+    ///
+    /// The default is the image of the running UCP.
     #[arg(long, value_name = "IMAGE")]
+    #[arg(hide_short_help = true)]
     image: Option<String>,
-    /// Version of UCP [default: that of the running UCP]
+    /// Version of UCP
+    ///
+    /// The default is the running version.
     #[arg(long, value_name = "VERSION")]
+    #[arg(hide_short_help = true)]
     ucp_version: Option<String>,
-    /// Instance ID of UCP, which versions before 3.2 require [default: that of the running UCP]
+    /// Instance ID of UCP, for versions before 3.2
+    ///
+    /// The default is the ID of the running UCP.
     #[arg(long, value_name = "ID")]
+    #[arg(hide_short_help = true)]
     id: Option<String>,
     /// Whether to turn off SELinux labels for UCP's container
     #[arg(long, value_name = "WHEN", default_value = "auto")]
+    #[arg(hide_short_help = true)]
     selinux: Selinux,
-    /// Directory on the manager, writable by nobody:nogroup, that UCP (3.2 and later) writes a file to; it is read and
-    /// removed [default: UCP writes to standard output]
+    /// Have UCP write a temporary file to this directory
+    ///
+    /// The directory must be on the manager, and writable by nobody:nogroup. veritar reads the file and then removes
+    /// it. This requires UCP 3.2 or later. By default, UCP writes to standard output.
     #[arg(long, value_name = "DIRECTORY")]
+    #[arg(hide_short_help = true)]
     via_folder: Option<PathBuf>,
-    /// Have UCP encrypt the archive with the passphrase, for UCP's own restore command
+    /// Have UCP encrypt the archive with the passphrase
+    ///
+    /// UCP's own restore command can then decrypt the archive.
     #[arg(long, help_heading = "Compression and encryption", conflicts_with_all = ["recipient", "unencrypted"])]
     encrypt_by_product: bool,
-    /// Timeout without output from UCP
+    /// Fail if UCP prints nothing for this long
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,

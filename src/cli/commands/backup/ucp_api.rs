@@ -13,48 +13,88 @@ use crate::cli::args::values;
 use crate::cli::args::{files, options, secrets};
 use crate::cli::terminal::exit::CliError;
 
+const EXAMPLES: &str = r"Examples:
+  # Back up UCP, with its /srv/ucp mounted here at /mnt/ucp
+  veritar backup ucp-api --url https://ucp.example --token-file token \
+    --ca ca.pem --host-path /srv/ucp --collect /mnt/ucp \
+    --to /backups --passphrase-file pass
+
+  # Wait for a backup that is already running
+  veritar backup ucp-api --url https://ucp.example --token-file token \
+    --ca ca.pem --host-path /srv/ucp --collect /mnt/ucp \
+    --to /backups --passphrase-file pass --wait-for-backup 30m";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(super) struct UcpApiArgs {
-    /// URL of UCP: https://HOST or https://HOST:PORT
+    /// URL of UCP, as `https://HOST[:PORT]`
     #[arg(long, value_name = "URL")]
     url: String,
-    /// File whose first line is the token of an administrator (`auth_token` from POST /auth/login)
+    /// File with the token of an administrator
+    ///
+    /// The first line of the file must be the `auth_token` from POST /auth/login.
     #[arg(long, value_name = "FILE")]
     token_file: PathBuf,
-    /// PEM file with the CAs that can issue UCP's certificate, such as UCP's own CA from /ca
+    /// PEM file with UCP's CA certificates
+    ///
+    /// UCP serves its own CA certificate at /ca.
     #[arg(long, value_name = "FILE", required_unless_present = "system_ca")]
     ca: Option<PathBuf>,
     /// Trust the CAs of this system instead of --ca
     #[arg(long, conflicts_with = "ca")]
+    #[arg(hide_short_help = true)]
     system_ca: bool,
-    /// Version of UCP, for the name of the archive [default: asks UCP]
+    /// Version of UCP, for the name of the archive
+    ///
+    /// By default, veritar asks UCP.
     #[arg(long, value_name = "VERSION")]
+    #[arg(hide_short_help = true)]
     ucp_version: Option<String>,
-    /// Send the passphrase to UCP and have it encrypt the archive [default: UCP writes an unencrypted archive, and
-    /// veritar encrypts it]
+    /// Send the passphrase to UCP, which encrypts the archive
+    ///
+    /// By default, UCP writes an unencrypted archive, and veritar encrypts it.
     #[arg(long, conflicts_with_all = ["unencrypted", "recipient"])]
+    #[arg(hide_short_help = true)]
     encrypt_by_product: bool,
-    /// Directory on the manager that UCP writes to, writable by nobody:nogroup [default: UCP's own volume]
+    /// Directory on the manager that UCP writes to
+    ///
+    /// It must be writable by nobody:nogroup. The default is UCP's own volume.
     #[arg(long, value_name = "PATH")]
     host_path: Option<String>,
-    /// Where that directory is mounted on this machine; without it, the archive stays on the manager, unverified
+    /// Local mount of the directory that UCP writes to
+    ///
+    /// Without this option, the archive remains on the manager and is not verified.
     #[arg(long, value_name = "DIRECTORY")]
     collect: Option<PathBuf>,
-    /// Keep the file that UCP wrote [default: remove it from that directory after the archive was published]
+    /// Keep the file that UCP wrote
+    ///
+    /// By default, veritar removes that file after it has published the archive.
     #[arg(long, requires = "collect")]
+    #[arg(hide_short_help = true)]
     keep_ucp_copy: bool,
-    /// Have UCP write a log beside the archive
+    /// Have UCP write a log next to the archive
     #[arg(long)]
+    #[arg(hide_short_help = true)]
     include_logs: bool,
-    /// How long to wait for another backup that is running [default: fail at once]
+    /// How long to wait if UCP is running another backup
+    ///
+    /// By default, veritar fails immediately. Give a duration such as 90s, 10m or 2h. A number without a unit means
+    /// seconds.
     #[arg(long = "wait-for-backup", alias = "wait", value_name = "DURATION")]
     #[arg(value_parser = values::seconds(1..=604_800))]
+    #[arg(hide_short_help = true)]
     wait: Option<u32>,
-    /// Timeout for the whole backup
+    /// Time limit for the entire backup
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "14400", value_parser = values::seconds(1..=604_800))]
+    #[arg(hide_short_help = true)]
     timeout: u32,
-    /// How long to retry when UCP does not respond during the backup
+    /// How long to retry if UCP stops responding
+    ///
+    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
+    #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]
     pub(super) common: CommonArgs,
@@ -70,7 +110,7 @@ impl UcpApiArgs {
         let trusted_cas = match &self.ca {
             Some(path) => {
                 let pem = files::read_key(path, options::CERTIFICATE_BYTES).map_err(|error| {
-                    CliError::Usage(format!("failed to read the CA of UCP {}: {error}", escaped_path(path)))
+                    CliError::Usage(format!("failed to read UCP's CA certificate {}: {error}", escaped_path(path)))
                 })?;
                 TrustedCas::File { name: path.to_string_lossy().into_owned(), pem: pem.to_vec() }
             }
