@@ -14,7 +14,8 @@ const DAY: i64 = 24 * HOUR;
 /// 2026-01-01, a Thursday.
 const START: i64 = 1_767_225_600;
 
-const NONE: Retention = Retention { last: 0, daily: 0, weekly: 0, monthly: 0, yearly: 0, within_days: 0 };
+const NONE: Retention =
+    Retention { last: 0, daily: 0, weekly: 0, monthly: 0, yearly: 0, within_days: 0, within_seconds: 0 };
 
 /// A folder with archives `a1`, `a2` … of the series `f`.
 struct Series {

@@ -88,6 +88,7 @@ fn retention() -> impl Strategy<Value = Retention> {
             monthly,
             yearly,
             within_days,
+            within_seconds: 0,
         },
     )
 }

@@ -72,6 +72,6 @@ fn a_command_in_the_progress_of_a_backup_is_not_wrapped() {
     let command = "tar --create --file - --numeric-owner --sort name --directory data --exclude nothing file";
     let shell = Shell::new("mkdir data to; seq 1000 > data/file");
     let screen =
-        screen(&shell, 60, &format!("veritar backup command --to to --name app --unencrypted --run '{command}'"));
+        screen(&shell, 60, &format!("veritar backup command --to to --name app --unencrypted -v --run '{command}'"));
     assert!(screen.lines().next().is_some_and(|line| line.contains(command)), "{screen}");
 }

@@ -156,6 +156,7 @@ impl Random {
                 monthly: count(6),
                 yearly: count(8),
                 within_days: count(6),
+                within_seconds: 0,
             };
             if policy != Retention::default() {
                 return policy;
