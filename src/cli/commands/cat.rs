@@ -19,22 +19,40 @@ use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Show one file from a backup
+  veritar cat backup.tar.gz app/app.yml
+
+  # Decrypt a backup and extract it with tar
+  veritar cat backup.tar.gpg --passphrase-file passphrase | tar -x
+
+Exit codes: 1 also means that MEMBER does not exist or is not a regular file.";
+
 #[derive(Debug, ClapArgs)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
+#[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
 pub(crate) struct Cat {
-    /// Archive to read; `-` is standard input
+    /// Archive to read, or `-` for standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) archive: ArchivePath,
-    /// Member to write, also as `list` prints it; `./x`, `/x` and `x` are the same. If it exists several times, the
-    /// first is written, with a warning. Without MEMBER, the tar itself is written, decrypted and decompressed
+    /// Path of the member to write
+    ///
+    /// The path can be copied from the output of `veritar list`, and `./x`, `/x` and `x` mean the same member. If
+    /// several members have this path, veritar writes the first one and prints a warning.
+    ///
+    /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed.
     #[arg(value_name = "MEMBER")]
     pub(crate) member: Option<std::ffi::OsString>,
-    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Put this after MEMBER
+    /// Further volumes of the archive, in order
+    ///
+    /// Volumes are the files that `tar --multi-volume` or `split` writes. Put this option after MEMBER.
     #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) volumes: Vec<ArchivePath>,
     #[command(flatten)]
     pub(crate) names: CharsetArgs,
-    /// Also search for the member after damage. Without MEMBER, a new tar of all members that came back is written
+    /// Continue reading after damage
+    ///
+    /// Without MEMBER, veritar writes a new tar of all members that can be salvaged.
     #[arg(long)]
     pub(crate) salvage: bool,
     #[command(flatten)]
@@ -71,10 +89,11 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     }
 
     let problem = if writer.matches == 0 {
-        format!("{} has no member {path}; `veritar list` shows all", escaped(archive_name.as_bytes()))
+        format!("{} has no member {path}; `veritar list` shows all members", escaped(archive_name.as_bytes()))
     } else {
-        let advice =
-            writer.hard_link.map(|target| format!("; it is a hard link to {}, which has it", escaped(&target)));
+        let advice = writer
+            .hard_link
+            .map(|target| format!("; it is a hard link to {}, so use that path instead", escaped(&target)));
         format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
     };
     output::print_error(&problem);
@@ -85,7 +104,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
 fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<Exit, CliError> {
     if !args.reading.inside.is_empty() {
         return Err(CliError::Usage(
-            "--inside needs a MEMBER; `veritar cat ARCHIVE MEMBER` writes an archive inside".to_owned(),
+            "--inside needs a MEMBER; to write the inner archive itself, use `veritar cat ARCHIVE MEMBER`".to_owned(),
         ));
     }
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;

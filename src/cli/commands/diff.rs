@@ -26,28 +26,50 @@ use crate::cli::terminal::progress::{Bar, BatchProgress};
 /// The number of bytes at the start of a file from which its kind is detected.
 const START_BYTES: u64 = 512;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Show what changed between two backups
+  veritar diff monday.tar.gz tuesday.tar.gz
+
+  # Compare only the content, and skip the logs
+  veritar diff monday.tar.gz tuesday.tar.gz --content-only --exclude-member logs
+
+Exit codes: 0 no differences, 1 differences or a damaged archive, 2 usage error,
+3 not everything could be compared, 4 input or output error.";
+
 #[derive(Debug, ClapArgs)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if there is no difference")))]
+#[command(after_help = EXAMPLES)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Show no progress, and no output if nothing differs").long_help(None)))]
 pub(crate) struct Diff {
-    /// The earlier archive, listing or receipt; `-` is standard input
+    /// The earlier archive, listing or receipt
+    ///
+    /// Either OLD or NEW can be `-` for standard input.
     #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) old: ArchivePath,
-    /// The later one
+    /// The later archive, listing or receipt
     #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) new: ArchivePath,
-    /// Properties that may differ, separated by commas. With `content`, nothing is hashed
-    #[arg(long, value_name = "PROPERTIES", value_delimiter = ',')]
+    /// Do not compare these properties
+    ///
+    /// Separate several properties with commas. If `content` is ignored, no digests are computed.
+    #[arg(long = "ignore-property", alias = "ignore", value_name = "PROPERTIES", value_delimiter = ',')]
     pub(crate) ignore: Vec<IgnoredProperty>,
-    /// The same as --ignore mode,owner,mtime,attributes
+    /// Ignore modes, owners, times and attributes
+    ///
+    /// This is the same as `--ignore-property mode,owner,mtime,attributes`.
     #[arg(long)]
     pub(crate) content_only: bool,
-    /// Compare only members that match, and what is below them (repeatable). Patterns are those of `find`
+    /// Compare only matching members (repeatable)
+    ///
+    /// Patterns are written as for `veritar find`. A directory selects everything below it.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) only: Vec<String>,
-    /// Do not compare members that match, and what is below them (repeatable)
-    #[arg(long, value_name = "PATTERN")]
+    /// Do not compare matching members (repeatable)
+    ///
+    /// Patterns are written as for `veritar find`. A directory excludes everything below it.
+    #[arg(long = "exclude-member", alias = "exclude", value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
-    /// Format of standard output
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: ReportFormat,
     #[command(flatten)]
@@ -57,7 +79,7 @@ pub(crate) struct Diff {
 /// A property that `diff` can ignore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum IgnoredProperty {
-    /// The content. Files with another size still differ
+    /// The content of files; different sizes are still reported
     Content,
     /// Permission bits
     Mode,
@@ -71,7 +93,7 @@ pub(crate) enum IgnoredProperty {
 
 pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     if args.old.is_standard_input() && args.new.is_standard_input() {
-        return Err(CliError::Usage("standard input can be only one of the two".to_owned()));
+        return Err(CliError::Usage("OLD and NEW cannot both be standard input".to_owned()));
     }
     let ignored = ignored(args);
     let hash = if ignored.contains(&Property::Content) { "none" } else { "sha256" };
@@ -90,8 +112,8 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     if let Some(receipt) = old.summary().or(new.summary()) {
         let compares_everything = args.ignore.is_empty() && args.only.is_empty() && args.exclude.is_empty();
         if !compares_everything {
-            let message =
-                "a receipt does not list the members: --ignore, --only and --exclude need two archives or listings";
+            let message = "a receipt does not list the members; --ignore-property, --only and --exclude-member need \
+                           two archives or listings";
             return Err(CliError::Usage(message.to_owned()));
         }
         let old = reader.content(old, receipt.hashes)?;
@@ -234,7 +256,7 @@ impl SideReader<'_> {
         if is_too_large {
             let limit = self.options.limits.compared_bytes;
             output::print_error(&format!(
-                "the members need more than {limit} bytes of memory; --limit compared-bytes=N allows more"
+                "the members need more than {limit} bytes of memory; raise the limit with `--limit compared-bytes=N`"
             ));
             self.exit = inspect::worse(self.exit, Exit::Inconclusive);
         }
@@ -245,7 +267,7 @@ impl SideReader<'_> {
     fn content(&mut self, side: Side, hashes: HashAlgorithms) -> Result<Option<ContentSummary>, CliError> {
         if let Some(summary) = side.summary() {
             if summary.hashes != hashes {
-                let message = "the receipts were written with different --hash, so they cannot be compared";
+                let message = "the receipts were written with different values of --hash, so they cannot be compared";
                 return Err(CliError::Usage(message.to_owned()));
             }
             return Ok(Some(summary));
@@ -267,7 +289,8 @@ impl SideReader<'_> {
         })?;
         if is_read && lacks_digest {
             return Err(CliError::Usage(format!(
-                "{name} has members without a digest, so it cannot be compared with a receipt; write listings with --hash sha256"
+                "{name} has members without a digest, so it cannot be compared with a receipt; write listings with \
+                 `--hash sha256`"
             )));
         }
         Ok(is_read.then(|| ContentSummary { sha256: hasher.finish(), hashes, members }))

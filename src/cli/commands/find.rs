@@ -27,24 +27,42 @@ use crate::cli::terminal::output;
 /// The estimated memory that a member takes in addition to its path.
 const MEMBER_BYTES: u64 = 256;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Show which backups contain a file, and when it changed
+  veritar find app.yml /srv/backups
+
+  # Search for a part of a name
+  veritar find --ignore-case '*contract*' /srv/backups
+
+Exit codes: 0 a member was found, 1 no member was found or an archive is
+damaged, 2 usage error, 3 an archive could not be searched, 4 input or output
+error.";
+
 #[derive(Debug, ClapArgs)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress, and print nothing if nothing is found")))]
+#[command(after_help = EXAMPLES)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Show no progress, and no output without a match").long_help(None)))]
 pub(crate) struct FindArgs {
-    /// Name or path of the member. `*`, `?`, `[…]`, `{a,b}` and `**` are special, as in rule files. Without a slash, it
-    /// is a name in any folder. Names may be written as `list` prints them
+    /// Name or path of the member, which may contain wildcards
+    ///
+    /// The wildcards are `*`, `?`, `[…]`, `{a,b}` and `**`, as in rule files. A pattern without a slash matches a name
+    /// in any directory. A pattern must match the complete name, so write `*word*` to search for a part of it. Names
+    /// can be copied from the output of `veritar list`.
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
-    /// Archives, or folders that stand for all archives in them, at any depth; `-` is standard input
+    /// Archives or directories to search
+    ///
+    /// Directories are searched recursively, and `-` is standard input.
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     #[command(flatten)]
     search: SearchArgs,
-    /// Do not distinguish upper and lower case
+    /// Ignore the difference between upper and lower case
     #[arg(long, short)]
     ignore_case: bool,
     #[command(flatten)]
     names: CharsetArgs,
-    /// Format of standard output
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: FoundFormat,
     #[command(flatten)]
@@ -107,7 +125,8 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
 
     if is_too_large {
         output::print_error(&format!(
-            "the matching members need more than {max_bytes} bytes of memory; use a narrower pattern, or --limit compared-bytes=N"
+            "the matching members need more than {max_bytes} bytes of memory; use a narrower pattern, or raise the \
+             limit with `--limit compared-bytes=N`"
         ));
         return Ok(inspect::worse(exit, Exit::Inconclusive));
     }
@@ -127,13 +146,13 @@ fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliErr
         *exit = inspect::worse(*exit, Exit::InputOutput);
     }
     for directory in &found.empty_directories {
-        output::print_error(&format!("no archive in {directory}; check that it is the right folder"));
+        output::print_error(&format!("no archive in {directory}; check that it is the right directory"));
         *exit = inspect::worse(*exit, Exit::Inconclusive);
     }
     let (directories, archives): (Vec<ArchivePath>, _) =
         found.paths.into_iter().partition(|path| path.file().is_some_and(Path::is_dir));
     for directory in directories {
-        output::print_warning(&format!("{directory} is data and no archive, and is not searched"));
+        output::print_warning(&format!("{directory} is a data directory, not an archive, and was not searched"));
     }
     Ok(archives)
 }

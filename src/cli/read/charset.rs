@@ -20,7 +20,8 @@ impl CharsetArgs {
     /// Fails for `--charset auto` if the input can be read only once.
     pub(crate) fn check(self, can_be_read_again: bool) -> Result<(), CliError> {
         if matches!(self.charset, Some(CharsetChoice::Guess)) && !can_be_read_again {
-            let message = "--charset auto reads the archive twice; save it to a file, or name the character set";
+            let message =
+                "--charset auto reads the archive twice; save the archive to a file, or name the character set";
             return Err(CliError::Usage(message.to_owned()));
         }
         Ok(())
@@ -60,7 +61,7 @@ pub(crate) fn report_guess(charset: Option<Charset>, archive: &str) {
     if let Some(charset) = charset.filter(|charset| charset.is_guessed) {
         let (archive, name) = (escaped(archive.as_bytes()), charset.name());
         output::print_note(&format!(
-            "the names in {archive} are read as {name}, which is a guess; --charset NAME sets another"
+            "the names in {archive} are read as {name}, which is a guess; use `--charset NAME` to override it"
         ));
     }
 }

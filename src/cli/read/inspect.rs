@@ -136,7 +136,7 @@ impl<T> Inspected<T> {
 /// Warns if a layer failed its authentication. That is known only at the end, when the content has already been shown.
 pub(crate) fn warn_if_untrusted(outcome: &ReadOutcome) {
     if outcome.is_forged() {
-        output::print_warning("the content shown above failed authentication and may be forged: do not trust it");
+        output::print_warning("the content shown above failed authentication and may be forged; do not trust it");
     }
 }
 
@@ -159,7 +159,7 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
         let message = format!("{prefix}{}{offset}: {}", finding.code.id, escaped_message(&finding.message));
         match finding.severity {
             Severity::Error if finding.code.on_error == OnError::Inconclusive => {
-                output::print_error(&format!("{message}; {}", escaped_message(finding.fix())));
+                output::print_error(&format!("{message}. {}", escaped_message(finding.fix())));
             }
             Severity::Error => output::print_error(&message),
             Severity::Warning => output::print_warning(&message),

@@ -24,10 +24,10 @@ pub(crate) struct DiffDocument<'a> {
     old: &'a str,
     /// The name of the new side.
     new: &'a str,
-    /// Numbers of members; absent if a side is a receipt, which does not list them.
+    /// The number of members with each kind of change. Absent if a side is a receipt, which does not list members.
     #[serde(skip_serializing_if = "Option::is_none")]
     counts: Option<CountsObject>,
-    /// Sorted by path.
+    /// The differences, sorted by path.
     #[schemars(with = "Vec<DifferenceObject<'static>>")]
     #[serde(serialize_with = "differences")]
     differences: Option<&'a Differences>,
@@ -40,7 +40,7 @@ struct CountsObject {
     moved: u64,
     changed: u64,
     same: u64,
-    /// Files with the same size, but no digest on one side.
+    /// The number of files that have the same size on both sides, but lack a digest on one of them.
     undecided: u64,
 }
 
@@ -48,7 +48,7 @@ struct CountsObject {
 struct DifferenceObject<'a> {
     /// `added`, `removed`, `moved` or `changed`.
     change: &'static str,
-    /// What differs between `old` and `new`.
+    /// The properties that differ between `old` and `new`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     properties: Vec<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -13,11 +13,10 @@ use crate::listing::rfc3339;
 pub(crate) struct MemberObject<'a> {
     path: TextOrBytes<'a>,
     kind: &'static str,
-    // The size of some members is not known until their content has been read. The next line is text of the schema.
-    /// Left out if only the end of the content shows it.
+    /// The size in bytes. Absent if the header of the member does not state it.
     #[serde(skip_serializing_if = "Option::is_none")]
     size: Option<u64>,
-    /// SHA-256 of the content.
+    /// The SHA-256 digest of the content.
     #[serde(skip_serializing_if = "Option::is_none")]
     sha256: Option<String>,
     mode: String,
@@ -26,7 +25,7 @@ pub(crate) struct MemberObject<'a> {
     uname: TextOrBytes<'a>,
     gname: TextOrBytes<'a>,
     mtime: String,
-    /// Target of a link, or the major and minor number of a device.
+    /// The target of a link, or the major and minor number of a device.
     #[serde(skip_serializing_if = "Option::is_none")]
     target: Option<TextOrBytes<'a>>,
 }

@@ -72,7 +72,7 @@ impl TextListingWriter {
             return Ok(());
         }
         self.archive = entry.archive;
-        writeln!(out, "archive {} of this file, which most readers do not see:", entry.archive.saturating_add(1))
+        writeln!(out, "archive {} of this file, which most programs ignore:", entry.archive.saturating_add(1))
     }
 }
 

@@ -154,7 +154,7 @@ impl Lister {
 
         if let Some(charset) = self.guesser.and_then(|guesser| guesser.guess()) {
             let name = charset.name();
-            output::print_note(&format!("some names are not UTF-8; as a guess, `--charset {name}` decodes them"));
+            output::print_note(&format!("some names are not UTF-8; `--charset {name}` may decode them"));
         }
         let groups = self.extraction.map(|check| check.finish(self.depth)).unwrap_or_default();
         Ok(groups.into_iter().flat_map(FindingGroup::into_findings).collect())

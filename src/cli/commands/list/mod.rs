@@ -31,43 +31,71 @@ use crate::cli::terminal::output;
 use file_offsets::FileLocator;
 use lister::Lister;
 
+const STRUCTURE: &str = "Archive structure";
+const DAMAGE: &str = "Damaged archives";
+
+const EXAMPLES: &str = "\
+Examples:
+  # List the members of a backup
+  veritar list backup.tar.gz
+
+  # Save a listing that `veritar diff` and `veritar find` can read
+  veritar list backup.tar.gz --format jsonl --hash sha256 > backup.jsonl";
+
 #[derive(Debug, ClapArgs)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
+#[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
 pub(crate) struct List {
-    /// Archive to list; `-` is standard input
+    /// Archive to list, or `-` for standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) archive: ArchivePath,
-    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`
+    /// Further volumes of the archive, in order
     #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) volumes: Vec<ArchivePath>,
-    /// Digests to list for each member: sha256, blake3, md5, sha1, several with commas, or none [default: none]
-    #[arg(long, value_name = "NAMES")]
-    pub(crate) hash: Option<String>,
-    /// Digests of the archive file, or of each volume, to list after the members; the names are those of --hash
-    #[arg(long, value_name = "NAMES", conflicts_with_all = ["layers", "frames"])]
-    pub(crate) archive_hash: Option<String>,
-    /// Also list the offset of each member in the file, and how exact it is; with --format text, jsonl or csv
-    #[arg(long, conflicts_with_all = ["layers", "frames", "inside"])]
-    pub(crate) file_offsets: bool,
-    #[command(flatten)]
-    pub(crate) names: CharsetArgs,
     /// Format of the listing
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: ListFormat,
-    /// List only members with findings, each with its findings; then findings about the whole archive
-    #[arg(long)]
-    pub(crate) anomalies: bool,
-    /// List the layers of compression and encryption instead of the members, outermost first
-    #[arg(long, conflicts_with = "anomalies")]
+    /// List digests of each member, such as sha256
+    ///
+    /// The algorithms are sha256, blake3, md5 and sha1. Separate several with commas. The default is `none`.
+    #[arg(long, value_name = "NAMES")]
+    pub(crate) hash: Option<String>,
+    /// Also list digests of the archive file
+    ///
+    /// They follow the members, and each volume has its own. The algorithms are the same as for --hash.
+    #[arg(long, value_name = "NAMES", conflicts_with_all = ["layers", "frames"], hide_short_help = true)]
+    pub(crate) archive_hash: Option<String>,
+    #[command(flatten)]
+    pub(crate) names: CharsetArgs,
+    /// Also list the offset of each member in the file
+    ///
+    /// The listing shows how precise each offset is. This requires the format text, json, jsonl or csv.
+    #[arg(long, conflicts_with_all = ["layers", "frames", "inside"], hide_short_help = true, help_heading = STRUCTURE)]
+    pub(crate) file_offsets: bool,
+    /// List the layers of compression and encryption
+    ///
+    /// The layers are listed instead of the members, starting with the outermost.
+    #[arg(long, conflicts_with = "anomalies", hide_short_help = true, help_heading = STRUCTURE)]
     pub(crate) layers: bool,
-    /// List the raw structure of the tar: headers, payloads and padding with their offsets
-    #[arg(long, conflicts_with_all = ["anomalies", "layers"])]
+    /// List the raw structure of the tar
+    ///
+    /// Each header, payload and run of padding is listed with its offset.
+    #[arg(long, conflicts_with_all = ["anomalies", "layers"], hide_short_help = true, help_heading = STRUCTURE)]
     pub(crate) frames: bool,
-    /// Read on after damage, and say of each member whether its content is proved
-    #[arg(long)]
+    /// List only the members that have findings
+    ///
+    /// Each member is followed by its findings. Findings about the archive itself come last.
+    #[arg(long, hide_short_help = true, help_heading = DAMAGE)]
+    pub(crate) anomalies: bool,
+    /// Continue reading after damage
+    ///
+    /// The listing shows for each member whether its content is proved, which means that a checksum confirms it.
+    #[arg(long, help_heading = DAMAGE)]
     pub(crate) salvage: bool,
-    /// An earlier listing by `--format jsonl --hash sha256`, or checksums of the members, which prove them (repeatable)
-    #[arg(long, value_name = "FILE", requires = "salvage")]
+    /// Check salvaged members against a listing (repeatable)
+    ///
+    /// FILE is an earlier listing from `veritar list --format jsonl --hash sha256`, or a checksum file of the members.
+    /// A member whose digest matches is proved.
+    #[arg(long, value_name = "FILE", requires = "salvage", hide_short_help = true, help_heading = DAMAGE)]
     pub(crate) listing: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
@@ -75,7 +103,7 @@ pub(crate) struct List {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ListFormat {
-    /// Like `tar --list --verbose`, times in UTC
+    /// Like `tar --list --verbose`, with times in UTC
     Text,
     /// Like `tar --list`
     Names,
@@ -263,17 +291,19 @@ fn check_format(args: &List) -> Result<(), CliError> {
         format if args.file_offsets && !matches!(format, ListFormat::Text | ListFormat::Jsonl | ListFormat::Csv) => {
             "--file-offsets is shown as text, jsonl or csv"
         }
-        _ if args.names.is_given() && (args.layers || args.frames) => "--layers and --frames do not take --charset",
-        ListFormat::Mtree | ListFormat::Sha256sum if args.names.is_given() => {
-            "mtree and sha256sum name the extracted files, which have the raw names: leave --charset out"
+        _ if args.names.is_given() && (args.layers || args.frames) => {
+            "--charset cannot be used with --layers or --frames"
         }
-        ListFormat::Names if args.archive_hash.is_some() => "--format names has only names: leave --archive-hash out",
+        ListFormat::Mtree | ListFormat::Sha256sum if args.names.is_given() => {
+            "the formats mtree and sha256sum need the raw names, which the extracted files have; omit --charset"
+        }
+        ListFormat::Names if args.archive_hash.is_some() => "--format names cannot show digests; omit --archive-hash",
         ListFormat::Sha256sum if typed.is_some() && !has_hash("sha256") => {
             "--format sha256sum requires SHA-256; omit --hash, or add sha256 to it"
         }
         ListFormat::Mtree if has_hash("blake3") => "mtree(5) does not support blake3; use --hash sha256",
         ListFormat::Bodyfile if has_hash("sha256") || has_hash("blake3") => {
-            "a body file has no column for these digests: use --hash md5"
+            "a body file has no column for these digests; use --hash md5"
         }
         _ => return Ok(()),
     };

@@ -32,26 +32,49 @@ use result::{Ending, Finished, WrittenFile};
 /// Progress messages are shown only for archives above this size, or of unknown size.
 const QUICK_BYTES: u64 = 64 << 20;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Write a repaired copy of a damaged archive
+  veritar repair backup.tar.gz --to repaired.tar.gz
+
+  # Repair an encrypted archive
+  veritar repair backup.tar.gpg --to new.tar.gpg --passphrase-file passphrase
+
+Exit codes: 0 the repair is proved or there is no damage; 1 members are
+unproved, damaged or missing; 2 usage error; 3 probably repaired, a limit was
+reached, or a passphrase is missing; 4 input or output error.";
+
 #[derive(Debug, Args)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")), mut_arg("inside", |inside| inside.hide(true)))]
+#[command(after_help = EXAMPLES, mut_arg("inside", |inside| inside.hide(true)))]
+#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
 pub(crate) struct RepairArgs {
-    /// The damaged archive, which is only read; `-` is standard input
+    /// The damaged archive, or `-` for standard input
+    ///
+    /// The archive is only read, never changed.
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) archive: ArchivePath,
-    /// Further volumes of the same archive in their order, by `tar --multi-volume` or `split`. Some may be missing
+    /// Further volumes of the archive, in order
+    ///
+    /// Volumes are the files that `tar --multi-volume` or `split` writes. Some of them may be missing.
     #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     #[arg(conflicts_with = "digest")]
     volumes: Vec<ArchivePath>,
-    /// The file to write, which must not exist. It is compressed and encrypted like the archive
+    /// The file to write, which must not exist
+    ///
+    /// It is compressed and encrypted in the same way as the archive.
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
-    /// Digest that the archive had, which proves a repair: sha256:HEX or blake3:HEX. Checksum files and a receipt
-    /// beside it are always read
+    /// Digest of the archive before it was damaged
+    ///
+    /// Write it as sha256:HEX or blake3:HEX. If the new file has this digest, the repair is proved. Without this
+    /// option, veritar looks for a digest in the checksum files and the receipt next to the archive.
     #[arg(long, value_name = "ALGORITHM:HEX")]
     digest: Option<String>,
-    /// Listing of the archive by `list --format jsonl --hash sha256`, or checksums of its members. It proves members,
-    /// and names missing ones (repeatable)
-    #[arg(long, value_name = "FILE")]
+    /// Check salvaged members against a listing (repeatable)
+    ///
+    /// FILE is an earlier listing from `veritar list --format jsonl --hash sha256`, or a checksum file of the members.
+    /// A member whose digest matches is proved, and the report shows which members are missing.
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
     listing: Vec<PathBuf>,
     /// Format of the report
     #[arg(long, value_name = "FORMAT", default_value = "text")]
@@ -130,7 +153,7 @@ fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliErr
     let existing = [to, &list].into_iter().find(|path| path.symlink_metadata().is_ok());
 
     let problem = if !args.reading.inside.is_empty() {
-        "--inside does not go with repair: repair the outer archive first".to_owned()
+        "--inside cannot be used with `veritar repair`; repair the outer archive first".to_owned()
     } else if args.archive.is_directory() {
         "ARCHIVE is a directory; `veritar verify DIRECTORY` shows which archives are damaged".to_owned()
     } else if files.paths().len() > 1 && !files.can_be_read_again() {
@@ -142,7 +165,7 @@ fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliErr
     } else if to.is_dir() || matches!(last_part, b"" | b"." | b"..") {
         format!("{} is the name of a directory; --to takes the name of a new file", escaped_path(to))
     } else if let Some(path) = existing {
-        format!("{} exists, and repair replaces nothing; choose another name for --to", escaped_path(path))
+        format!("{} exists, and a repair never overwrites a file; choose another name for --to", escaped_path(path))
     } else {
         return Ok(());
     };

@@ -95,7 +95,7 @@ impl WrittenFile {
                 };
                 let evidence = match is_proved {
                     true => "their digest proves that it is the original",
-                    false => "it is the file that they describe, which may be an earlier backup",
+                    false => "the result is the file that they describe, which may be an earlier backup",
                 };
                 format!("{change}; {evidence}")
             }
@@ -107,7 +107,7 @@ impl WrittenFile {
                     UndoEvidence::Checksums if is_proved => {
                         format!("{changes}; the archive's checksums prove the result")
                     }
-                    UndoEvidence::Checksums => format!("{changes}; all checksums are right now, but {NO_PROOF}"),
+                    UndoEvidence::Checksums => format!("{changes}; all checksums now match, but {NO_PROOF}"),
                     UndoEvidence::Structure => {
                         format!("{changes}; the archive reads without errors now, but {NO_PROOF}")
                     }
@@ -118,11 +118,11 @@ impl WrittenFile {
                 match evidence {
                     BitEvidence::Digest => format!("{change}; {BY_DIGEST}"),
                     BitEvidence::Place => {
-                        format!("{change}, which makes the CRC-32 right and is where the damage shows; {NO_PROOF}")
+                        format!("{change}, which makes the CRC-32 match and is where the damage appears; {NO_PROOF}")
                     }
                     BitEvidence::Checksum { one_in } => format!(
-                        "{change}, the only one that makes the CRC-32 right; the chance that other damage looks like \
-                         this is 1 in {one_in}; {NO_PROOF}"
+                        "{change}, the only bit that makes the CRC-32 match (other damage would look the same with a \
+                         chance of 1 in {one_in}); {NO_PROOF}"
                     ),
                 }
             }
@@ -134,7 +134,7 @@ impl WrittenFile {
                     Certainty::Probable => format!(
                         "a new archive with {members}{key}; no loss was found, but the checksums cannot rule one out"
                     ),
-                    Certainty::Partial => format!("a new archive with the {members} that came back{key}"),
+                    Certainty::Partial => format!("a new archive with the {members} that could be salvaged{key}"),
                 }
             }
         }

@@ -14,8 +14,8 @@ use super::RepairArgs;
 use super::result::{Ending, Finished, WrittenFile, gaps, lacks_secret, members};
 use super::text::{RowContent, TextReport};
 
-const ALLOW_UNAUTHENTICATED: &str = "chunks that fail their authentication were left out; --allow-unauthenticated keeps \
-                                     what is in them, which anyone could have changed";
+const ALLOW_UNAUTHENTICATED: &str = "chunks that failed authentication were left out; --allow-unauthenticated keeps \
+                                     their content, although anyone could have changed it";
 
 pub(super) fn write(out: &mut dyn TextWriter, finished: &Finished<'_>) -> io::Result<()> {
     let (colour, word) = match finished.status() {
@@ -54,15 +54,15 @@ fn add_intact(text: &mut TextReport, finished: &Finished<'_>, is_checked: bool) 
                     with their digests";
         text.row("note", note);
     }
-    text.row("next", "`veritar verify` says whether it holds what a restore needs");
+    text.row("next", "`veritar verify` checks whether it contains everything that a restore needs");
 }
 
 fn add_limited(text: &mut TextReport, finished: &Finished<'_>, limit: &Finding) {
     let other_errors = finished.damage.iter().filter(|finding| finding.code != &code::LIMIT_REACHED);
     text.rows("error", std::iter::once(limit).chain(other_errors).map(described));
     text.rows("note", finished.notes.iter().cloned());
-    let next = "raise the limit and try again; if damage causes the demand, `veritar cat --salvage` writes the members \
-                that can be read within the limit";
+    let next = "raise the limit and try again; if the limit was reached because of damage, `veritar cat --salvage` \
+                writes the members that can be read within it";
     text.row("next", next);
 }
 
@@ -90,8 +90,8 @@ fn add_unreadable(text: &mut TextReport, finished: &Finished<'_>) {
     if has(&code::OPENPGP_INTEGRITY) && !args.reading.allow_unauthenticated {
         text.row("next", ALLOW_UNAUTHENTICATED);
     } else if may_have_damaged_key {
-        let note = "the first 100 bytes of an encrypted archive hold its key; if they are damaged, only its receipt \
-                    (NAME.manifest.json) or PAR2 files beside it bring them back";
+        let note = "the first 100 bytes of an encrypted archive hold its key; if they are damaged, they can only be \
+                    restored from its receipt (NAME.manifest.json) or from PAR2 files next to it";
         text.row("note", note);
     }
 }
@@ -108,14 +108,14 @@ fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &Written
         if uses_aead && new.members.iter().any(Recovered::is_loss) && !args.reading.allow_unauthenticated {
             text.row("note", ALLOW_UNAUTHENTICATED);
         } else if new.is_encrypted && members(new).any(|member| member.condition != Condition::Proved) {
-            let note = "what is not proved is not authenticated either: anyone with write access could have changed it";
+            let note = "unproved members are not authenticated, so anyone with write access could have changed them";
             text.row("note", note);
         }
     }
     text.rows("note", finished.notes.iter().cloned());
 
     match &written.outcome.findings[..] {
-        [] => text.row("checked", "the new file was read again, without an error"),
+        [] => text.row("checked", "the new file was read again, and has no errors"),
         [error] if lacks_secret(error) => {
             text.row("checked", "its content was not read, because no passphrase or key was given");
         }
@@ -162,7 +162,7 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> String {
         Some("cpio") => format!("`mkdir restored && veritar cat {file} | cpio -id -D restored`"),
         Some("file") => format!("`veritar cat {file} > FILE` writes its content"),
         _ if errors.iter().any(lacks_secret) => {
-            format!("`veritar verify {file}` with the passphrase or key shows what it holds")
+            format!("`veritar verify {file}` with the passphrase or key shows what it contains")
         }
         _ => "open it with the programs for its compression and encryption".to_owned(),
     }
@@ -204,8 +204,8 @@ fn name_and_loss(member: &RecoveredMember) -> String {
 
 fn describe_gap(neighbours: [Option<&RecoveredMember>; 2]) -> String {
     match neighbours.map(|member| member.map(|member| escaped(&member.path))) {
-        [Some(last), Some(next)] => format!("members can be missing between {last} and {next}"),
-        [Some(last), None] => format!("members can be missing at the end, after {last}"),
-        [None, _] => "members can be missing at the start".to_owned(),
+        [Some(last), Some(next)] => format!("members may be missing between {last} and {next}"),
+        [Some(last), None] => format!("members may be missing at the end, after {last}"),
+        [None, _] => "members may be missing at the start".to_owned(),
     }
 }
