@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
-use veritar_core::escaped;
 use veritar_verify::{ComparedMember, ContentSummary, Difference, DifferenceCounts, Differences, Owner, Property};
 
 use crate::listing::{permissions, rfc3339};
+use crate::workflow_commands::listed_name;
 
 /// Two archives, listings or receipts that were compared.
 #[derive(Debug)]
@@ -146,7 +146,7 @@ fn write_content_comparison(out: &mut dyn Write, old: &ContentSummary, new: &Con
 fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Result<()> {
     let path = |member: &ComparedMember<'_>| match &*member.path {
         b"" => ".".to_owned(),
-        path => escaped(path).to_string(),
+        path => listed_name(path),
     };
     match difference {
         Difference::Added(new) => writeln!(out, "added    {}", path(new)),
@@ -174,7 +174,7 @@ fn write_properties(
             Property::Content | Property::Attributes => None,
             Property::Kind => Some(member.kind.as_str().to_owned()),
             Property::Size => Some(member.size.to_string()),
-            Property::Target => Some(escaped(&member.target).to_string()),
+            Property::Target => Some(listed_name(&member.target)),
             Property::Mode => Some(permissions(member.mode)),
             Property::Owner => Some(owner(&member.owner)),
             Property::Mtime => Some(rfc3339(member.mtime)),
@@ -189,6 +189,6 @@ fn write_properties(
 /// Formats an owner with both names and numeric IDs, because either may be what differs.
 fn owner(owner: &Owner<'_>) -> String {
     let name_and_id =
-        |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { format!("{}({id})", escaped(name)) };
+        |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { format!("{}({id})", listed_name(name)) };
     format!("{}/{}", name_and_id(&owner.uname, owner.uid), name_and_id(&owner.gname, owner.gid))
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use veritar_core::{EntryKind, counted, escaped, hex};
+use veritar_core::{EntryKind, counted, hex};
 use veritar_verify::ComparedMember;
 
 use crate::json;
 use crate::listing::{DecodedNames, format_minute};
+use crate::workflow_commands::listed_name;
 
 /// This many hexadecimal digits of a digest are shown, which is enough to tell contents apart.
 const SHOWN_DIGITS: usize = 12;
@@ -96,7 +97,7 @@ fn write_path(out: &mut dyn Write, found: &FoundMember) -> io::Result<()> {
     let decoded_path = decoded.and_then(|names| names.path.as_ref());
     let path = decoded_path.map_or(&*found.member.path, String::as_bytes);
     let mark = decoded.map(DecodedNames::mark).unwrap_or_default();
-    writeln!(out, "{}{mark}", escaped(if path.is_empty() { b"." } else { path }))
+    writeln!(out, "{}{mark}", listed_name(if path.is_empty() { b"." } else { path }))
 }
 
 /// Writes the line that describes a member as it is in one archive.
@@ -110,7 +111,7 @@ fn write_version(out: &mut dyn Write, found: &FoundMember, change: MemberChange)
     } else {
         (format_minute(member.mtime), member.kind.as_str().to_owned(), link_target(found))
     };
-    let archive = escaped(found.archive.as_bytes());
+    let archive = listed_name(found.archive.as_bytes());
     writeln!(out, "  {:<7}  {time:<16}  {size_or_kind:>12}  {content:<SHOWN_DIGITS$}  {archive}", change.as_str())
 }
 
@@ -126,7 +127,7 @@ fn link_target(found: &FoundMember) -> String {
     let arrow = if found.member.target.is_empty() { "" } else { "-> " };
     let decoded_target = found.decoded.as_deref().and_then(|names| names.link.as_ref());
     let target = decoded_target.map_or(&*found.member.target, String::as_bytes);
-    format!("{arrow}{}", escaped(target))
+    format!("{arrow}{}", listed_name(target))
 }
 
 /// Writes a JSON object for each member and archive.

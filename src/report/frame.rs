@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::escaped;
+use crate::workflow_commands::listed_name;
 
 /// A contiguous part of an archive: a header, payload, padding, the end marker…
 #[derive(Debug, Clone, Copy)]
@@ -25,6 +25,6 @@ pub fn write_frame(out: &mut dyn Write, frame: &ListedFrame<'_>) -> io::Result<(
     let ListedFrame { offset, bytes, what, path } = frame;
     match path {
         [] => writeln!(out, "{offset:>12} {bytes:>12}  {what}"),
-        path => writeln!(out, "{offset:>12} {bytes:>12}  {what:<17} {}", escaped(path)),
+        path => writeln!(out, "{offset:>12} {bytes:>12}  {what:<17} {}", listed_name(path)),
     }
 }

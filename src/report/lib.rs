@@ -54,6 +54,7 @@ mod schema;
 mod summary;
 mod terminal;
 mod text;
+mod workflow_commands;
 
 pub use archive_report::{ArchiveReport, empty_directory};
 pub use diff::{Compared, ComparedSides, DiffResult, write_diff};
@@ -81,3 +82,4 @@ pub use sarif::write_sarif;
 pub use schema::{diff_schema, receipt_schema, report_schema, rules_schema, schema_of};
 pub use summary::Summary;
 pub use text::{DIMMED, GREEN, RED, YELLOW, explain_finding, styled_verdict, write_code, write_message, write_text};
+pub use workflow_commands::{escape_workflow_commands, listed_name};

@@ -8,6 +8,7 @@ use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::{MemberAction, Sink, SkipAllSink};
 use veritar_core::{Charset, Entry, EntryKind, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::{ArchivePath, Chunk};
+use veritar_report::listed_name;
 use veritar_verify::{Archive, ArchiveReader, ExpectedMembers, ReadOptions, assess_members, write_salvaged_tar};
 
 use crate::cli::args::archive_path::file_parser;
@@ -161,7 +162,7 @@ impl MemberName {
         } else {
             // A pipe cannot be searched first. The name counts as escaped only if `list` would print the decoded path
             // exactly as the user typed it.
-            is_literal = escaped(&decoded).to_string().as_bytes() != typed;
+            is_literal = listed_name(&decoded).as_bytes() != typed;
         }
         if !is_literal {
             name.paths.push(comparable(&decoded));

@@ -8,6 +8,7 @@ use veritar_archive::Sink;
 use veritar_core::code::{OnError, Severity};
 use veritar_core::{Finding, SecretProvider, escaped, escaped_message};
 use veritar_io::ArchivePath;
+use veritar_report::escape_workflow_commands;
 use veritar_verify::{
     Archive, ArchiveReader, OuterArchive, OuterArchives, ReadOptions, ReadOutcome, Settled, detached_signatures,
     share_protection,
@@ -157,6 +158,7 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
     for finding in findings {
         let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
         let message = format!("{prefix}{}{offset}: {}", finding.code.id, escaped_message(&finding.message));
+        let message = escape_workflow_commands(message);
         match finding.severity {
             Severity::Error if finding.code.on_error == OnError::Inconclusive => {
                 output::print_error(&format!("{message}. {}", escaped_message(finding.fix())));

@@ -1,15 +1,16 @@
 //! Writes a listing as comma-separated values (RFC 4180): a header row, then one row per member, each ended by CR LF.
 //!
-//! Text is escaped as in the text listing. The first character of a cell is also escaped if it would make a spreadsheet
-//! evaluate the cell as a formula. Decoding the escapes gives the original name.
+//! Text is escaped as in the text listing. The first visible character of a cell is also escaped if it would make a
+//! spreadsheet evaluate the cell as a formula. Decoding the escapes gives the original name.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use veritar_core::{Condition, Entry, escaped, known_size};
+use veritar_core::{Condition, Entry, known_size};
 
 use super::{ArchiveFile, ListedMemberResult, ListingColumns, ListingExtras, ListingLine, ListingWriter, rfc3339};
+use crate::workflow_commands::listed_name;
 
 pub(super) struct CsvWriter {
     pub(super) columns: ListingColumns,
@@ -131,16 +132,15 @@ impl ListingWriter for CsvWriter {
 
 /// Formats one cell: escapes unprintable bytes and the start of a formula, and adds quotes if they are needed.
 fn cell(bytes: &[u8]) -> String {
-    let mut text = escaped(bytes).to_string();
-    if let Some(first) = text.chars().next().filter(|first| starts_formula(*first)) {
-        let mut escaped_text = String::with_capacity(text.len() + 8);
-        // Writing to a string cannot fail.
-        let _ = match u8::try_from(first) {
-            Ok(byte) if byte.is_ascii() => write!(escaped_text, "\\x{byte:02x}"),
-            _ => write!(escaped_text, "\\u{{{:x}}}", u32::from(first)),
-        };
-        escaped_text.push_str(text.get(first.len_utf8()..).unwrap_or_default());
-        text = escaped_text;
+    let mut text = listed_name(bytes);
+    // Spreadsheets may remove leading white space before they look for a formula.
+    let first_visible = text.char_indices().find(|(_, character)| !character.is_whitespace());
+    if let Some((offset, first)) = first_visible
+        && starts_formula(first)
+    {
+        let number = u32::from(first);
+        let escape = if first.is_ascii() { format!("\\x{number:02x}") } else { format!("\\u{{{number:x}}}") };
+        text.replace_range(offset..offset + first.len_utf8(), &escape);
     }
     quote_if_needed(&text).into_owned()
 }
@@ -172,6 +172,7 @@ mod tests {
             (b"\t=1", "\\t=1"),
             (b"\r=1", "\\r=1"),
             (b"=\"a\",b", "\"\\x3d\"\"a\"\",b\""),
+            (b"  =1", "\"  \\x3d1\""),
             (b"a\nb", "a\\nb"),
             (b" a", "\" a\""),
             (b"\\x3d", "\\\\x3d"),

@@ -2,8 +2,9 @@
 
 use std::io::{self, Write};
 
+use crate::workflow_commands::listed_name;
 use serde::Serialize;
-use veritar_core::{Charset, Entry, escaped};
+use veritar_core::{Charset, Entry};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 
 /// The optional columns of a table.
@@ -143,7 +144,7 @@ pub struct ArchiveFile {
 impl ArchiveFile {
     /// Writes one line for each digest, in the format that `cksum --check` reads. Each line starts with `prefix`.
     pub(super) fn write_tagged(&self, out: &mut dyn Write, prefix: &str) -> io::Result<()> {
-        let name = escaped(self.source.as_bytes());
+        let name = listed_name(self.source.as_bytes());
         self.digests
             .iter()
             .try_for_each(|(tag, digest)| writeln!(out, "{prefix}{} ({name}) = {digest}", tag.to_uppercase()))

@@ -2,9 +2,10 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{Entry, escaped};
+use veritar_core::Entry;
 
 use super::{ListedMemberResult, ListingLine, ListingWriter};
+use crate::workflow_commands::append_listed_name;
 
 #[derive(Default)]
 pub(super) struct NamesWriter {
@@ -16,7 +17,7 @@ impl ListingWriter for NamesWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut tail = std::mem::take(&mut self.spare);
         tail.clear();
-        escaped(entry.path).append_to(&mut tail);
+        append_listed_name(entry.path, &mut tail);
         tail.push(b'\n');
         ListingLine { tail, ..ListingLine::default() }
     }

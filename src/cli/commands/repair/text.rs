@@ -4,7 +4,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::escaped;
-use veritar_report::TextWriter;
+use veritar_report::{TextWriter, escape_workflow_commands};
 
 /// The maximum number of members or errors of one kind that are shown.
 const MAX_SHOWN: usize = 10;
@@ -71,8 +71,8 @@ impl TextReport {
         out.headline(&self.subject, &self.sentence)?;
         for Row { label, content } in self.rows {
             match content {
-                RowContent::Prose(text) => out.prose(&label, &text)?,
-                RowContent::Path(path) => writeln!(out, "{label}{path}")?,
+                RowContent::Prose(text) => out.prose(&label, &escape_workflow_commands(text))?,
+                RowContent::Path(path) => writeln!(out, "{label}{}", escape_workflow_commands(path))?,
             }
         }
         out.flush()
