@@ -1,5 +1,8 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
+mod similar_paths;
+mod terminal_guard;
+
 use std::io::{self, Read as _, Write};
 use std::ops::ControlFlow;
 use std::os::unix::ffi::OsStrExt as _;
@@ -19,6 +22,8 @@ use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+use similar_paths::SimilarPaths;
+use terminal_guard::{TerminalGuard, output_error};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -41,7 +46,8 @@ pub(crate) struct Cat {
     /// The path can be copied from the output of `veritar list`, and `./x`, `/x` and `x` mean the same member. If
     /// several members have this path, veritar writes the first one and prints a warning.
     ///
-    /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed.
+    /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed. Binary data, such as a tar, is not
+    /// written to a terminal, so redirect the output to a file or a pipe.
     #[arg(value_name = "MEMBER")]
     pub(crate) member: Option<std::ffi::OsString>,
     /// Further volumes of the archive, in order
@@ -72,8 +78,15 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let archive = files.open(&options);
     charset::report_guess(name.charset, archive.name());
 
-    let new_writer =
-        |_: &_| MemberWriter { out: output::raw(), name, matches: 0, is_file: false, hard_link: None, error: None };
+    let new_writer = |_: &_| MemberWriter {
+        out: TerminalGuard::new(output::raw()),
+        name,
+        similar: SimilarPaths::new(member),
+        matches: 0,
+        is_file: false,
+        hard_link: None,
+        error: None,
+    };
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
@@ -98,6 +111,9 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
     };
     output::print_error(&problem);
+    if writer.matches == 0 {
+        writer.similar.print();
+    }
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
 }
 
@@ -115,14 +131,14 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     let outcome = match salvaged {
         Some(archive) => {
             let assessment = assess_members(archive, &ExpectedMembers::default(), options)?;
-            let mut out = output::buffered();
+            let mut out = TerminalGuard::new(output::buffered());
             let written = write_salvaged_tar(archive, &assessment, options, &mut out);
-            written.and_then(|_| out.flush()).map_err(|error| CliError::output(&error))?;
+            written.and_then(|_| out.flush()).map_err(|error| output_error(&error))?;
             reader.walk(SkipAllSink)?.settle().outcome
         }
         None => {
-            let written = reader.copy_to(&mut output::raw())?;
-            written.try_map(|written| written.map_err(|error| CliError::output(&error)))?.settle().outcome
+            let written = reader.copy_to(&mut TerminalGuard::new(output::raw()))?;
+            written.try_map(|written| written.map_err(|error| output_error(&error)))?.settle().outcome
         }
     };
     inspect::warn_if_untrusted(&outcome);
@@ -190,6 +206,8 @@ fn comparable(path: &[u8]) -> Vec<u8> {
 struct MemberWriter<W> {
     out: W,
     name: MemberName,
+    /// The files that are suggested if no member has the wanted name.
+    similar: SimilarPaths,
     /// The number of members with the wanted name.
     matches: u64,
     /// Whether such a member was found, and the first one is a regular file.
@@ -202,9 +220,9 @@ struct MemberWriter<W> {
 impl<W: Write> MemberWriter<W> {
     fn finish(mut self) -> Result<Self, CliError> {
         if let Some(error) = self.error.take() {
-            return Err(CliError::output(&error));
+            return Err(output_error(&error));
         }
-        self.out.flush().map_err(|error| CliError::output(&error))?;
+        self.out.flush().map_err(|error| output_error(&error))?;
         Ok(self)
     }
 
@@ -223,6 +241,9 @@ impl<W: Write> MemberWriter<W> {
 impl<W: Write> Sink for MemberWriter<W> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         if !self.name.matches(entry.path) {
+            if self.matches == 0 && entry.kind.is_file() {
+                self.similar.consider(entry.path);
+            }
             return MemberAction::Skip;
         }
         self.matches += 1;
