@@ -7,7 +7,7 @@ use veritar_core::{EntryKind, counted, hex};
 use veritar_verify::ComparedMember;
 
 use crate::json;
-use crate::listing::{DecodedNames, format_minute};
+use crate::listing::{DecodedNames, StreamedArray, format_minute};
 use crate::workflow_commands::listed_name;
 
 /// This many hexadecimal digits of a digest are shown, which is enough to tell contents apart.
@@ -22,6 +22,10 @@ pub struct FoundMember {
     pub member: ComparedMember<'static>,
     /// The names of the member, decoded from the requested character set.
     pub decoded: Option<Box<DecodedNames>>,
+    /// Whether the member comes from a listing that lacks its SHA-256, so that its content cannot be compared.
+    pub is_listed_without_digest: bool,
+    /// The next intact archive of the same series, if that archive no longer has the member.
+    pub removed_in: Option<String>,
 }
 
 /// The way in which a member differs from its version in the previous archive.
@@ -33,6 +37,8 @@ enum MemberChange {
     Same,
     /// The content, the type or the target of a link changed.
     Changed,
+    /// The size is the same, but a listing lacks the digest that would show whether the content is.
+    Unknown,
 }
 
 impl MemberChange {
@@ -42,6 +48,7 @@ impl MemberChange {
             Self::First => "first",
             Self::Same => "same",
             Self::Changed => "changed",
+            Self::Unknown => "unknown",
         }
     }
 
@@ -52,11 +59,14 @@ impl MemberChange {
             return Self::First;
         }
 
-        let is_same = new.is_comparable()
-            && old.kind == new.kind
-            && old.size == new.size
-            && old.sha256 == new.sha256
-            && old.target == new.target;
+        if old.kind != new.kind || old.size != new.size || old.target != new.target {
+            return Self::Changed;
+        }
+        if previous.is_listed_without_digest || now.is_listed_without_digest {
+            return Self::Unknown;
+        }
+        // An empty file has a digest in an archive, but may have none in a listing.
+        let is_same = new.size == 0 || (new.is_comparable() && old.sha256 == new.sha256);
         if is_same { Self::Same } else { Self::Changed }
     }
 }
@@ -71,8 +81,8 @@ fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberC
     })
 }
 
-/// Writes each path, followed by one line for each archive that contains it. The last line says how many archives had a
-/// match. `archives` is the number of archives that were searched.
+/// Writes each path, followed by one row for each archive that contains it or from which it disappeared. The last line
+/// says how many archives had a match. `archives` is the number of archives that were searched.
 ///
 /// # Errors
 /// The output could not be written.
@@ -82,6 +92,9 @@ pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) 
             write_path(out, version)?;
         }
         write_version(out, version, change)?;
+        if let Some(archive) = &version.removed_in {
+            write_row(out, "removed", ["", "", ""], archive)?;
+        }
     }
 
     let matching_archives: BTreeSet<&str> = found.iter().map(|found| found.archive.as_str()).collect();
@@ -111,8 +124,14 @@ fn write_version(out: &mut dyn Write, found: &FoundMember, change: MemberChange)
     } else {
         (format_minute(member.mtime), member.kind.as_str().to_owned(), link_target(found))
     };
-    let archive = listed_name(found.archive.as_bytes());
-    writeln!(out, "  {:<7}  {time:<16}  {size_or_kind:>12}  {content:<SHOWN_DIGITS$}  {archive}", change.as_str())
+    write_row(out, change.as_str(), [&time, &size_or_kind, &content], &found.archive)
+}
+
+/// Writes one row of the table. It is not prose, so it is never wrapped.
+fn write_row(out: &mut dyn Write, change: &str, cells: [&str; 3], archive: &str) -> io::Result<()> {
+    let [time, size_or_kind, content] = cells;
+    let archive = listed_name(archive.as_bytes());
+    writeln!(out, "  {change:<7}  {time:<16}  {size_or_kind:>12}  {content:<SHOWN_DIGITS$}  {archive}")
 }
 
 fn short_digest(member: &ComparedMember<'_>) -> String {
@@ -135,5 +154,29 @@ fn link_target(found: &FoundMember) -> String {
 /// # Errors
 /// The output could not be written.
 pub fn write_found_lines(out: &mut dyn Write, found: &[FoundMember]) -> io::Result<()> {
-    changes(found).try_for_each(|(found, change)| json::write_found_line(out, found, change.as_str()))
+    for (found, change) in changes(found) {
+        json::write_found_line(out, found, change.as_str())?;
+        out.write_all(b"\n")?;
+    }
+    Ok(())
+}
+
+/// Writes one JSON document with the objects of [`write_found_lines`]. `archives` is the number of archives that were
+/// searched, including the `unread` ones that could not be read.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_found_document(
+    out: &mut dyn Write,
+    found: &[FoundMember],
+    archives: usize,
+    unread: usize,
+) -> io::Result<()> {
+    StreamedArray::begin_document(out, "members")?;
+    let members = StreamedArray::default();
+    for (found, change) in changes(found) {
+        members.begin_element(out)?;
+        json::write_found_line(out, found, change.as_str())?;
+    }
+    writeln!(out, "\n],\"archives\":{archives},\"unread\":{unread}}}")
 }

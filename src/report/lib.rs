@@ -60,7 +60,7 @@ pub use archive_report::{ArchiveReport, empty_directory};
 pub use diff::{Compared, ComparedSides, DiffResult, write_diff};
 pub use earlier::is_report;
 pub use evidence::{Claim, SigningKey, write_intoto};
-pub use found::{FoundMember, write_found, write_found_lines};
+pub use found::{FoundMember, write_found, write_found_document, write_found_lines};
 pub use frame::{ListedFrame, write_frame};
 pub use github::{write_github, write_github_summary};
 pub use html::{Headline, write_html};
@@ -73,7 +73,7 @@ pub use layers::write_layers;
 pub use lines::{write_archive_lines, write_step_for_unknown, write_summary_line};
 pub use listing::{
     ArchiveFile, DecodedNames, FilePosition, ListedMemberResult, ListingColumns, ListingExtras, ListingFormat,
-    ListingLine, ListingWriter, OffsetPrecision,
+    ListingLine, ListingWriter, OffsetPrecision, StreamedArray, is_json_listing,
 };
 pub use pipeline::{ReportedArchives, VerificationRun};
 pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};

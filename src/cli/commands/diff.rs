@@ -1,30 +1,26 @@
 //! `veritar diff`: compares two archives, listings or receipts.
 
-use std::io::{BufRead, BufReader, Cursor, Read, Write as _};
+use std::io::Write as _;
 use std::ops::ControlFlow;
-use std::path::Path;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
-use veritar_core::{Entry, TextReader, decode_text, escaped_path};
+use veritar_core::Entry;
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
-    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, ListingError,
-    MemberComparison, MemberDigester, PathFilter, Progress, Property, ReadOptions, TooManyMembers, is_jsonl,
-    is_other_listing, read_jsonl,
+    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
+    MemberDigester, PathFilter, Progress, Property, ReadOptions, TooManyMembers,
 };
 
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, options};
 use crate::cli::read::inspect::{self, ArchiveCount};
+use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
-
-/// The number of bytes at the start of a file from which its kind is detected.
-const START_BYTES: u64 = 512;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -183,7 +179,7 @@ struct Side {
 
 enum SideContent {
     Archive(Box<Archive>),
-    Listing(Box<dyn BufRead>),
+    Listing(SavedListing),
     /// The content digest from a receipt.
     Summary(ContentSummary),
 }
@@ -191,33 +187,16 @@ enum SideContent {
 impl Side {
     /// Opens `path`, and detects whether it is an archive, a listing or a receipt.
     fn open(path: &ArchivePath, options: &ReadOptions) -> Result<Self, CliError> {
-        let name = path.name();
-        let unreadable = |error| CliError::from(Error::Input { archive: name.clone(), error });
-        let invalid = |reason: String| CliError::Usage(format!("{path}: {reason}"));
-        let mut file = path.reader().map_err(unreadable)?;
-        let mut start = Vec::new();
-        file.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
-        let text = decode_text(&start);
-        let is_text = !text.contains(&0);
-        let is_json = text.trim_ascii_start().starts_with(b"{");
-        if is_text && is_other_listing(&text) {
-            return Err(invalid(
-                "listings are compared if they were written with --format jsonl --hash sha256".to_owned(),
-            ));
-        }
-
-        let content = if is_text && is_jsonl(&text) {
-            SideContent::Listing(Box::new(BufReader::new(TextReader::new(Cursor::new(start).chain(file)))))
-        } else if is_text && is_json {
-            let mut document = start;
-            file.take(options::REPORT_BYTES).read_to_end(&mut document).map_err(unreadable)?;
-            SideContent::Summary(ContentSummary::from_json(&document).map_err(invalid)?)
-        } else if path.can_be_read_again() {
-            SideContent::Archive(Box::new(inspect::with_signatures(path, options)))
-        } else {
-            SideContent::Archive(Box::new(Archive::from_reader(&name, Cursor::new(start).chain(file))))
+        let source = MemberSource::open(path)?;
+        let content = match source.kind {
+            SourceKind::Archive => SideContent::Archive(Box::new(source.into_archive(options))),
+            SourceKind::Listing => SideContent::Listing(source.into_listing()),
+            SourceKind::Json => {
+                let summary = ContentSummary::from_json(&source.into_bytes(options::REPORT_BYTES)?);
+                SideContent::Summary(summary.map_err(|reason| CliError::Usage(format!("{path}: {reason}")))?)
+            }
         };
-        Ok(Self { name, content })
+        Ok(Self { name: path.name(), content })
     }
 
     fn summary(&self) -> Option<ContentSummary> {
@@ -308,17 +287,12 @@ impl SideReader<'_> {
         let archive = match side.content {
             SideContent::Archive(archive) => *archive,
             SideContent::Summary(_) => return Ok(false),
-            SideContent::Listing(input) => {
-                let read = read_jsonl(input, |entry, digests| match select(entry) {
+            SideContent::Listing(listing) => {
+                listing.read(|entry, digests| match select(entry) {
                     Some(value) => receive(value, Some(digests)),
                     None => ControlFlow::Continue(()),
-                });
-                return read.map(|()| true).map_err(|error| match error {
-                    ListingError::Input(error) => Error::Input { archive: name, error }.into(),
-                    ListingError::Line { .. } => {
-                        CliError::Usage(format!("{}: {error}", escaped_path(Path::new(&name))))
-                    }
-                });
+                })?;
+                return Ok(true);
             }
         };
         let options = ReadOptions { progress: Arc::<Progress>::default(), ..self.options.clone() };

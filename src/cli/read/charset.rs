@@ -35,6 +35,19 @@ impl CharsetArgs {
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Option<Charset>, CliError> {
+        self.resolve_with(|guesser| {
+            read_ahead(open(), inside, options, secrets, |entry| {
+                add_names(guesser, entry);
+                guesser.has_enough()
+            })
+        })
+    }
+
+    /// Like [`Self::resolve`], for any source of names. `collect_names` is only called if a guess is needed.
+    pub(crate) fn resolve_with(
+        self,
+        collect_names: impl FnOnce(&mut CharsetGuesser) -> Result<(), CliError>,
+    ) -> Result<Option<Charset>, CliError> {
         match self.charset {
             None => return Ok(None),
             Some(CharsetChoice::Named(charset)) => return Ok(Some(charset)),
@@ -42,10 +55,7 @@ impl CharsetArgs {
         }
 
         let mut guesser = CharsetGuesser::default();
-        read_ahead(open(), inside, options, secrets, |entry| {
-            add_names(&mut guesser, entry);
-            guesser.has_enough()
-        })?;
+        collect_names(&mut guesser)?;
         Ok(guesser.guess())
     }
 }

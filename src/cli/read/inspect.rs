@@ -58,8 +58,12 @@ pub(crate) fn inspect<S: Sink, T>(
 
 /// Opens the archive at `path`. If there are trusted certificates, its detached signatures are checked as well.
 pub(crate) fn with_signatures(path: &ArchivePath, options: &ReadOptions) -> Archive {
+    add_signatures(Archive::of(path), path, options)
+}
+
+/// Like [`with_signatures`], for an `archive` that has already been opened at `path`.
+pub(crate) fn add_signatures(archive: Archive, path: &ArchivePath, options: &ReadOptions) -> Archive {
     let certificates = &options.trust.certificates;
-    let archive = Archive::of(path);
     let signatures = if certificates.is_empty() { Vec::new() } else { detached_signatures(path, certificates) };
     archive.compared_with(signatures)
 }
@@ -114,6 +118,11 @@ impl<T> Unreported<T> {
 }
 
 impl<T> Inspected<T> {
+    /// Returns the findings about the innermost archive.
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        self.archive.iter().flat_map(|archive| archive.outcome.all_findings()).cloned().collect()
+    }
+
     /// Reports the findings about the archive. Returns the exit code and the result of the sink.
     ///
     /// The exit code also covers the outer archives. The result is `None` if the archive is unreadable or forged.

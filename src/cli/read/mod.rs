@@ -5,4 +5,5 @@ pub(crate) mod audit_run;
 pub(crate) mod batch;
 pub(crate) mod charset;
 pub(crate) mod inspect;
+pub(crate) mod member_source;
 pub(crate) mod search;

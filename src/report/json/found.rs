@@ -12,15 +12,18 @@ use crate::listing::DecodedNames;
 #[derive(Serialize)]
 struct FoundObject<'a> {
     archive: &'a str,
-    /// `first`, `same` or `changed`, compared with the previous archive.
+    /// `first`, `same`, `changed` or `unknown`, compared with the previous archive.
     change: &'static str,
     #[serde(flatten)]
     member: MemberObject<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     decoded: Option<&'a DecodedNames>,
+    /// The next intact archive of the same series, if that archive no longer has the member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed_in: Option<&'a str>,
 }
 
-/// Writes the line of a member.
+/// Writes the line of a member, without the line break.
 ///
 /// # Errors
 /// The output could not be written.
@@ -32,7 +35,7 @@ pub(crate) fn write_found_line(out: &mut dyn Write, found: &FoundMember, change:
             change,
             member: MemberObject::of(&found.member),
             decoded: found.decoded.as_deref(),
+            removed_in: found.removed_in.as_deref(),
         },
-    )?;
-    out.write_all(b"\n")
+    )
 }

@@ -40,26 +40,8 @@ impl ListingWriter for JsonlWriter {
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
-        out.write_all(&line.head)?;
-        if result.digests.is_some() || !result.legacy.is_empty() {
-            let digests: BTreeMap<_, _> = result.named_digests().collect();
-            out.write_all(b",\"digests\":")?;
-            serde_json::to_writer(&mut *out, &digests)?;
-        }
-        if let Some(status) = line.salvage_status(result) {
-            write!(out, ",\"salvage\":\"{status}\"")?;
-        }
-        if let Some(condition) = result.content() {
-            write!(out, ",\"proved\":{},\"condition\":\"{}\"", condition == Condition::Proved, condition.as_str())?;
-            if condition == Condition::Suspect {
-                out.write_all(b",\"suspect\":true")?;
-            }
-        }
-        if !result.anomalies.is_empty() {
-            out.write_all(b",\"anomalies\":")?;
-            serde_json::to_writer(&mut *out, &result.anomalies)?;
-        }
-        out.write_all(b"}\n")
+        write_member(out, line, result)?;
+        out.write_all(b"\n")
     }
 
     fn finding(&self, out: &mut dyn Write, finding: &Finding) -> io::Result<()> {
@@ -68,11 +50,38 @@ impl ListingWriter for JsonlWriter {
     }
 
     fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
-        let digests: BTreeMap<_, _> = file.digests.iter().cloned().collect();
-        let file = serde_json::json!({"source": file.source, "bytes": file.bytes, "digests": digests});
-        json::write_json(out, &serde_json::json!({"archive_file": file}))?;
+        json::write_json(out, &serde_json::json!({"archive_file": file_object(file)}))?;
         out.write_all(b"\n")
     }
+}
+
+/// Writes the object of a member, without a line break.
+pub(super) fn write_member(out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
+    out.write_all(&line.head)?;
+    if result.digests.is_some() || !result.legacy.is_empty() {
+        let digests: BTreeMap<_, _> = result.named_digests().collect();
+        out.write_all(b",\"digests\":")?;
+        serde_json::to_writer(&mut *out, &digests)?;
+    }
+    if let Some(status) = line.salvage_status(result) {
+        write!(out, ",\"salvage\":\"{status}\"")?;
+    }
+    if let Some(condition) = result.content() {
+        write!(out, ",\"proved\":{},\"condition\":\"{}\"", condition == Condition::Proved, condition.as_str())?;
+        if condition == Condition::Suspect {
+            out.write_all(b",\"suspect\":true")?;
+        }
+    }
+    if !result.anomalies.is_empty() {
+        out.write_all(b",\"anomalies\":")?;
+        serde_json::to_writer(&mut *out, &result.anomalies)?;
+    }
+    out.write_all(b"}")
+}
+
+pub(super) fn file_object(file: &ArchiveFile) -> serde_json::Value {
+    let digests: BTreeMap<_, _> = file.digests.iter().cloned().collect();
+    serde_json::json!({"source": file.source, "bytes": file.bytes, "digests": digests})
 }
 
 #[derive(Serialize)]

@@ -6,6 +6,7 @@
 mod bodyfile;
 mod csv;
 mod extras;
+mod json;
 mod jsonl;
 mod mtree;
 mod names;
@@ -13,6 +14,7 @@ mod sha256sum;
 mod text;
 
 pub use extras::{ArchiveFile, DecodedNames, FilePosition, ListingColumns, ListingExtras, OffsetPrecision};
+pub use json::{StreamedArray, is_json_listing};
 pub(crate) use text::format_minute;
 
 use std::borrow::Cow;
@@ -28,6 +30,8 @@ pub enum ListingFormat {
     Text,
     /// Names only, like `tar -t`.
     Names,
+    /// One JSON document.
+    Json,
     /// One JSON object per line.
     Jsonl,
     /// Comma-separated values (RFC 4180).
@@ -48,6 +52,7 @@ impl ListingFormat {
         match self {
             Self::Text => Box::new(text::TextListingWriter::default()),
             Self::Names => Box::new(names::NamesWriter::default()),
+            Self::Json => Box::new(json::JsonWriter::default()),
             Self::Jsonl => Box::new(jsonl::JsonlWriter),
             Self::Csv => Box::new(csv::CsvWriter { columns: columns.into() }),
             Self::Mtree => Box::new(mtree::MtreeWriter::default()),
@@ -100,6 +105,14 @@ pub trait ListingWriter {
     /// The output could not be written.
     fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
         file.write_tagged(out, "# ")
+    }
+
+    /// Writes what follows the last line. By default, these are the digests of `files`, and `findings` are left out.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    fn end(&self, out: &mut dyn Write, _findings: &[Finding], files: &[ArchiveFile]) -> io::Result<()> {
+        files.iter().try_for_each(|file| self.archive_file(out, file))
     }
 }
 

@@ -4,8 +4,8 @@
 use std::io::{self, Write};
 
 use veritar_archive::{MemberAction, Segment, Sink};
-use veritar_core::Entry;
-use veritar_report::{ListedFrame, frame_object, write_frame, write_json};
+use veritar_core::{Entry, Finding};
+use veritar_report::{ListedFrame, StreamedArray, frame_object, write_frame, write_json};
 use veritar_verify::ArchiveReader;
 
 use super::{List, ListFormat};
@@ -21,33 +21,51 @@ const MEMBER_HEADER_SEGMENT: &str = "member header";
 const TRAILER_SEGMENT: &str = "trailer";
 const LOST_SEGMENT: &str = "lost";
 
+/// The field of the JSON document that holds the frames.
+const FRAMES_FIELD: &str = "frames";
+
 pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
     // The listing shows no digests, so none are computed.
     let member_hash = "none";
     let archive_hash = "none";
     let mut options = options::read_options(&args.reading, member_hash, archive_hash)?;
     options.salvage = args.salvage;
-    let is_json = args.format == ListFormat::Jsonl;
+    let is_document = args.format == ListFormat::Json;
 
     // `inspect` creates the sink once the archive is open, because other sinks depend on the reader.
-    let new_writer = |_reader: &ArchiveReader| SegmentWriter {
-        out: Box::new(output::standard()),
-        is_json,
-        path: Vec::new(),
-        pending: None,
-        error: None,
+    let mut has_begun = false;
+    let new_writer = |_reader: &ArchiveReader| {
+        let mut out = Box::new(output::standard());
+        let error = if is_document { StreamedArray::begin_document(&mut out, FRAMES_FIELD).err() } else { None };
+        has_begun = true;
+        let frames = StreamedArray::default();
+        SegmentWriter { out, format: args.format, frames, path: Vec::new(), pending: None, error }
     };
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let inspected =
         inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, SegmentWriter::finish)?;
+    if is_document {
+        end_document(has_begun, &inspected.findings()).map_err(|error| CliError::output(&error))?;
+    }
     let (exit, _) = inspected.conclude();
     Ok(exit)
+}
+
+/// Completes the document of `--format json`. It has not begun if the archive could not be reached.
+fn end_document(has_begun: bool, findings: &[Finding]) -> io::Result<()> {
+    let mut out = output::buffered();
+    if !has_begun {
+        StreamedArray::begin_document(&mut out, FRAMES_FIELD)?;
+    }
+    StreamedArray::end_document(&mut out, findings, &[])?;
+    out.flush()
 }
 
 /// Writes one line for each segment.
 struct SegmentWriter {
     out: Box<dyn Write>,
-    is_json: bool,
+    format: ListFormat,
+    frames: StreamedArray,
     /// The path of the current member.
     path: Vec<u8>,
     /// The most recent segment and the path to show with it. It is held back because the next segment may extend it.
@@ -67,10 +85,11 @@ impl SegmentWriter {
     fn write_pending(&mut self) {
         let Some((Segment { offset, bytes, kind }, path)) = self.pending.take() else { return };
         let row = ListedFrame { offset, bytes, what: kind, path: &path };
-        let written = if self.is_json {
-            write_json(&mut self.out, &frame_object(&row)).and_then(|()| self.out.write_all(b"\n"))
-        } else {
-            write_frame(&mut self.out, &row)
+        let out = &mut self.out;
+        let written = match self.format {
+            ListFormat::Json => self.frames.begin_element(out).and_then(|()| write_json(out, &frame_object(&row))),
+            ListFormat::Jsonl => write_json(out, &frame_object(&row)).and_then(|()| out.write_all(b"\n")),
+            _ => write_frame(out, &row),
         };
         if let Err(error) = written {
             self.error.get_or_insert(error);

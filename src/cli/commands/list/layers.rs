@@ -13,6 +13,7 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{ArchiveCount, exit, inspect, report, worse};
 use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::json_layout::JsonLayout;
 use crate::cli::terminal::output;
 
 pub(crate) fn run(
@@ -34,8 +35,9 @@ pub(crate) fn run(
     let outcome = archive.outcome;
     let files: Vec<_> = digests.finish().collect();
 
-    let written = if args.format == ListFormat::Json {
-        let mut out = output::buffered();
+    let written = if matches!(args.format, ListFormat::Json | ListFormat::Jsonl) {
+        let layout = if args.format == ListFormat::Jsonl { JsonLayout::OneLine } else { JsonLayout::Indented };
+        let mut out = output::json(layout);
         write_json_pretty(&mut out, &layers_document(&outcome, &files))
             .and_then(|()| out.write_all(b"\n"))
             .and_then(|()| out.flush())

@@ -17,6 +17,7 @@ use veritar_verify::{
 };
 
 use super::file_offsets::FileLocator;
+use super::selection::Selection;
 use crate::cli::read::charset;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -41,6 +42,9 @@ pub(super) struct Lister {
     pub(super) locator: Option<FileLocator>,
     /// Collects names for a hint about their character set.
     pub(super) guesser: Option<Box<CharsetGuesser>>,
+    pub(super) selection: Selection,
+    /// Whether `selection` includes the current member.
+    is_selected: bool,
     /// Whether to list only the members that have findings, each followed by its findings (`--anomalies`).
     only_findings: bool,
     /// Checks what an extraction would do. Only `--anomalies` needs this.
@@ -55,6 +59,9 @@ pub(super) struct Lister {
     notes: VecDeque<MemberNote>,
     /// The total length of the text in `notes`.
     findings_bytes: usize,
+    /// The number of members so far, selected or not.
+    members_in_archive: u64,
+    /// The number of selected members so far.
     members_seen: u64,
     /// The number of members that have been written or filtered out, which is the index of the next one to write.
     members_written: u64,
@@ -62,9 +69,17 @@ pub(super) struct Lister {
     pub(super) error: Option<io::Error>,
 }
 
+/// What remains to be reported after the last line.
+#[derive(Default)]
+pub(super) struct Listed {
+    /// The findings about extraction.
+    pub(super) extraction: Vec<Finding>,
+    pub(super) selection: Selection,
+}
+
 /// Information about a member that waits until the member's line is written.
 struct MemberNote {
-    /// The index of the member in the archive.
+    /// The index of the member among the selected ones.
     member: u64,
     kind: NoteKind,
 }
@@ -92,6 +107,8 @@ impl Lister {
             charset: None,
             locator: None,
             guesser: None,
+            selection: Selection::default(),
+            is_selected: true,
             only_findings,
             extraction: None,
             depth: Depth::default(),
@@ -99,6 +116,7 @@ impl Lister {
             held_line: None,
             notes: VecDeque::new(),
             findings_bytes: 0,
+            members_in_archive: 0,
             members_seen: 0,
             members_written: 0,
             error: None,
@@ -141,8 +159,8 @@ impl Lister {
         self.format.reuse(line);
     }
 
-    /// Writes the remaining lines, and returns the findings about extraction.
-    pub(super) fn finish(mut self) -> Result<Vec<Finding>, CliError> {
+    /// Writes the remaining lines.
+    pub(super) fn finish(mut self) -> Result<Listed, CliError> {
         if let Some(line) = self.held_line.take() {
             self.write(line, None);
         }
@@ -157,7 +175,8 @@ impl Lister {
             output::print_note(&format!("some names are not UTF-8; `--charset {name}` may decode them"));
         }
         let groups = self.extraction.map(|check| check.finish(self.depth)).unwrap_or_default();
-        Ok(groups.into_iter().flat_map(FindingGroup::into_findings).collect())
+        let extraction = groups.into_iter().flat_map(FindingGroup::into_findings).collect();
+        Ok(Listed { extraction, selection: self.selection })
     }
 
     /// Formats the part of a line that is known from the member's header.
@@ -199,6 +218,12 @@ impl Sink for Lister {
         {
             self.error = Some(io::Error::other(error));
             return MemberAction::Stop;
+        }
+
+        self.members_in_archive += 1;
+        self.is_selected = self.selection.select(entry.path, self.charset);
+        if !self.is_selected {
+            return MemberAction::Skip;
         }
 
         self.members_seen += 1;
@@ -250,6 +275,9 @@ impl Sink for Lister {
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        if !self.is_selected {
+            return ControlFlow::Continue(());
+        }
         if let Some(hasher) = &mut self.hasher {
             hasher.end(is_complete);
         }
@@ -260,7 +288,7 @@ impl Sink for Lister {
     }
 
     fn finding(&mut self, finding: &Finding) {
-        if finding.location.entry.is_none() {
+        if finding.location.entry.is_none() || !self.is_selected {
             return;
         }
         let mut text = Vec::new();
@@ -283,9 +311,10 @@ impl Sink for Lister {
         }
         if let Some(assessment) = &self.assessment
             && segment.kind == PAYLOAD_SEGMENT
+            && self.is_selected
         {
             let member = self.members_seen.saturating_sub(1);
-            let assessed = assessment.members.get(to_usize(member));
+            let assessed = assessment.members.get(to_usize(self.members_in_archive.saturating_sub(1)));
             let condition = assessed.map_or(Condition::Unproved, |assessed| assessed.condition);
             self.notes.push_back(MemberNote { member, kind: NoteKind::Condition(condition) });
         }

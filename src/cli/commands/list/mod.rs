@@ -7,17 +7,23 @@ mod file_offsets;
 mod frames;
 mod layers;
 mod lister;
+mod selection;
+mod volumes;
 
+use std::ffi::OsString;
 use std::io::{self, IsTerminal as _, Write};
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
+use veritar_core::code::Severity;
 use veritar_core::{Finding, escaped};
 use veritar_io::ArchivePath;
 use veritar_report::{ListingColumns, ListingFormat};
 use veritar_rule::ExtractionCheck;
-use veritar_verify::{ArchiveReader, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, assess_members};
+use veritar_verify::{
+    ArchiveReader, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, assess_members,
+};
 
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
@@ -29,7 +35,9 @@ use crate::cli::read::inspect::{self, Inspected, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use file_offsets::FileLocator;
-use lister::Lister;
+use lister::{Listed, Lister};
+use selection::Selection;
+use volumes::VolumeArgs;
 
 const STRUCTURE: &str = "Archive structure";
 const DAMAGE: &str = "Damaged archives";
@@ -39,8 +47,13 @@ Examples:
   # List the members of a backup
   veritar list backup.tar.gz
 
+  # List one directory and everything below it
+  veritar list backup.tar.gz --only app/config
+
   # Save a listing that `veritar diff` and `veritar find` can read
-  veritar list backup.tar.gz --format jsonl --hash sha256 > backup.jsonl";
+  veritar list backup.tar.gz --format jsonl --hash sha256 > backup.jsonl
+
+Exit codes: 1 also means that a pattern of --only matches no member.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
@@ -48,9 +61,14 @@ pub(crate) struct List {
     /// Archive to list, or `-` for standard input
     #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) archive: ArchivePath,
-    /// Further volumes of the archive, in order
-    #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
-    pub(crate) volumes: Vec<ArchivePath>,
+    /// List only matching members (repeatable)
+    ///
+    /// Patterns are written as for `veritar find`, so a pattern without a slash matches a name in any directory. A
+    /// directory selects everything below it. It is an error if a pattern matches no member.
+    #[arg(long, value_name = "PATTERN", conflicts_with_all = ["anomalies", "layers", "frames"])]
+    pub(crate) only: Vec<OsString>,
+    #[command(flatten)]
+    pub(crate) volumes: VolumeArgs,
     /// Format of the listing
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: ListFormat,
@@ -109,7 +127,7 @@ pub(crate) enum ListFormat {
     Names,
     /// One JSON object for each member
     Jsonl,
-    /// One JSON document, with --layers
+    /// One JSON document with the members and the findings
     Json,
     /// Comma-separated values with a header row
     Csv,
@@ -126,17 +144,35 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
     let default_hash = if args.format == ListFormat::Sha256sum { "sha256" } else { "none" };
     let (hashes, legacy) = listed_hashes(args.hash.as_deref().unwrap_or(default_hash))?;
     let (file_hashes, file_legacy) = listed_hashes(args.archive_hash.as_deref().unwrap_or("none"))?;
-    let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
+    let selection = Selection::new(&args.only)?;
+    let files = match args.volumes.check().and_then(|()| ArchiveFiles::new(&args.archive, &args.volumes)) {
+        Ok(files) => files,
+        Err(error) => {
+            error.print();
+            args.volumes.explain_positional(&args.archive);
+            return Ok(error.exit());
+        }
+    };
     if args.layers {
         return layers::run(args, &files, (hashes, legacy));
     }
     if args.frames {
         return frames::run(args, &files);
     }
+    list_members(args, &files, selection, (hashes, legacy), (file_hashes, file_legacy))
+}
 
+/// Lists the members. The last two arguments are the digests to compute for each member, and for each archive file.
+fn list_members(
+    args: &List,
+    files: &ArchiveFiles,
+    selection: Selection,
+    (hashes, legacy): (HashAlgorithms, LegacyAlgorithms),
+    (file_hashes, file_legacy): (HashAlgorithms, LegacyAlgorithms),
+) -> Result<Exit, CliError> {
     let mut options =
         ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
-    let format = listing_format(args.format)?;
+    let format = listing_format(args.format);
     let expected = given_records::listings(&args.listing)?;
     let columns = ListingColumns {
         hashes: hashes | file_hashes,
@@ -166,6 +202,7 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
         let mut lister = Lister::new(Box::new(output::buffered()), format.writer(columns), hasher, args.anomalies);
         lister.depth = reader.depth();
         lister.charset = charset;
+        lister.selection = selection;
         lister.has_extras = columns.has_charset || columns.has_file_offsets;
 
         if args.anomalies {
@@ -196,10 +233,20 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
     };
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_lister, Lister::finish)?;
 
-    let exit = if args.anomalies { write_general_findings(inspected, format)? } else { inspected.conclude().0 };
+    let mut findings = inspected.findings();
+    let (exit, listed) = if args.anomalies { write_general_findings(inspected, format)? } else { inspected.conclude() };
+    let Listed { extraction, selection } = listed.unwrap_or_default();
+    let has_problems = findings.iter().any(|finding| finding.severity != Severity::Info);
+    findings.extend(extraction);
+
     // The digests of the archive files are listed even if no member could be read.
-    write_file_digests(file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
-    Ok(exit)
+    write_end(&findings, file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
+    if has_problems {
+        args.volumes.explain_positional(&args.archive);
+    }
+    let selection_exit = selection.report_unmatched();
+    // If the archive could not be read to its end, an unmatched pattern does not prove that the member is absent.
+    Ok(if exit == Exit::Pass { selection_exit } else { exit })
 }
 
 /// Whether to suggest `--charset` for names that are not UTF-8. Scripts get no hint, because it would add to their
@@ -209,44 +256,49 @@ fn wants_charset_hint(args: &List, format: ListingFormat) -> bool {
     !args.names.is_given() && is_interactive && matches!(format, ListingFormat::Text | ListingFormat::Names)
 }
 
-/// Writes the lines of `--archive-hash`, preceded by the header of the format if that is still missing.
-fn write_file_digests(
+/// Writes the end of the listing, such as the lines of `--archive-hash`. The header of the format comes first if it is
+/// still missing.
+fn write_end(
+    findings: &[Finding],
     digests: FileDigests,
     format: ListingFormat,
     columns: ListingColumns,
-    mut is_header_written: bool,
+    is_header_written: bool,
 ) -> io::Result<()> {
     let writer = format.writer(columns);
+    let files: Vec<_> = digests.finish().collect();
     let mut out = output::buffered();
-    for file in digests.finish() {
-        if !is_header_written {
-            writer.begin(&mut out)?;
-            is_header_written = true;
-        }
-        writer.archive_file(&mut out, &file)?;
+    let has_output = !files.is_empty() || format == ListingFormat::Json;
+    if has_output && !is_header_written {
+        writer.begin(&mut out)?;
     }
+    writer.end(&mut out, findings, &files)?;
     out.flush()
 }
 
 /// Ends the output of `--anomalies` with the findings about the whole archive and about its extraction.
-fn write_general_findings(inspected: Inspected<Vec<Finding>>, format: ListingFormat) -> Result<Exit, CliError> {
-    let Some(archive) = inspected.archive else { return Ok(inspected.outer_exit) };
-    let (outcome, extraction) = archive.into_parts();
+fn write_general_findings(
+    inspected: Inspected<Listed>,
+    format: ListingFormat,
+) -> Result<(Exit, Option<Listed>), CliError> {
+    let Some(archive) = inspected.archive else { return Ok((inspected.outer_exit, None)) };
+    let (outcome, listed) = archive.into_parts();
     inspect::warn_if_untrusted(&outcome);
-    let mut extraction = extraction.unwrap_or_default();
+    let mut listed = listed.unwrap_or_default();
     if format == ListingFormat::Text {
-        extraction.iter_mut().for_each(add_member_name);
+        listed.extraction.iter_mut().for_each(add_member_name);
     }
     // Findings about single members have already been written below their lines.
-    let mut general = outcome.all_findings().filter(|finding| finding.location.entry.is_none()).chain(&extraction);
+    let general = outcome.all_findings().filter(|finding| finding.location.entry.is_none());
     let mut out = output::buffered();
     let writer = format.writer(ListingColumns::default());
-    general
-        .try_for_each(|finding| writer.finding(&mut out, finding))
-        .and_then(|()| out.flush())
-        .map_err(|error| CliError::output(&error))?;
+    for finding in general.chain(&listed.extraction) {
+        writer.finding(&mut out, finding).map_err(|error| CliError::output(&error))?;
+    }
+    out.flush().map_err(|error| CliError::output(&error))?;
 
-    Ok(inspect::worse(inspected.outer_exit, inspect::exit(outcome.all_findings().chain(&extraction))))
+    let exit = inspect::exit(outcome.all_findings().chain(&listed.extraction));
+    Ok((inspect::worse(inspected.outer_exit, exit), Some(listed)))
 }
 
 /// Adds the member's name to the message, because its line was written long before.
@@ -256,40 +308,31 @@ fn add_member_name(finding: &mut Finding) {
     }
 }
 
-fn listing_format(format: ListFormat) -> Result<ListingFormat, CliError> {
-    Ok(match format {
+fn listing_format(format: ListFormat) -> ListingFormat {
+    match format {
         ListFormat::Text => ListingFormat::Text,
         ListFormat::Names => ListingFormat::Names,
         ListFormat::Jsonl => ListingFormat::Jsonl,
-        ListFormat::Json => {
-            return Err(CliError::Usage(
-                "--format json goes with --layers; the members are listed with --format jsonl".to_owned(),
-            ));
-        }
+        ListFormat::Json => ListingFormat::Json,
         ListFormat::Csv => ListingFormat::Csv,
         ListFormat::Mtree => ListingFormat::Mtree,
         ListFormat::Bodyfile => ListingFormat::Bodyfile,
         ListFormat::Sha256sum if io::stdout().is_terminal() => ListingFormat::Sha256sumEscaped,
         ListFormat::Sha256sum => ListingFormat::Sha256sum,
-    })
+    }
 }
 
 /// Rejects digests and other options that the output format does not support.
 fn check_format(args: &List) -> Result<(), CliError> {
     let typed = args.hash.as_deref();
     let has_hash = |wanted: &str| typed.is_some_and(|typed| typed.split(',').any(|name| name == wanted));
+    let is_text_or_json = matches!(args.format, ListFormat::Text | ListFormat::Json | ListFormat::Jsonl);
     let refusal = match args.format {
-        format if args.layers && !matches!(format, ListFormat::Text | ListFormat::Json) => {
-            "--layers is shown as text or json"
-        }
-        format if args.frames && !matches!(format, ListFormat::Text | ListFormat::Jsonl) => {
-            "--frames is shown as text or jsonl"
-        }
-        format if args.anomalies && !matches!(format, ListFormat::Text | ListFormat::Jsonl) => {
-            "--anomalies is shown as text or jsonl"
-        }
-        format if args.file_offsets && !matches!(format, ListFormat::Text | ListFormat::Jsonl | ListFormat::Csv) => {
-            "--file-offsets is shown as text, jsonl or csv"
+        _ if args.layers && !is_text_or_json => "--layers requires the format text, json or jsonl",
+        _ if args.frames && !is_text_or_json => "--frames requires the format text, json or jsonl",
+        _ if args.anomalies && !is_text_or_json => "--anomalies requires the format text, json or jsonl",
+        format if args.file_offsets && !is_text_or_json && format != ListFormat::Csv => {
+            "--file-offsets requires the format text, json, jsonl or csv"
         }
         _ if args.names.is_given() && (args.layers || args.frames) => {
             "--charset cannot be used with --layers or --frames"

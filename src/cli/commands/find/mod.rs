@@ -1,0 +1,222 @@
+//! `veritar find`: shows which archives contain a member, and when that member changed.
+
+mod history;
+mod member_search;
+mod suggestion;
+
+use std::ffi::OsString;
+use std::io::Write as _;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_io::ArchivePath;
+use veritar_report::{FoundMember, write_found, write_found_document, write_found_lines};
+use veritar_verify::{NamePattern, Progress};
+
+use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
+use crate::cli::read::batch::for_each_archive;
+use crate::cli::read::inspect::{self, ArchiveCount, Unreported};
+use crate::cli::read::member_source::{MemberSource, SourceKind};
+use crate::cli::read::{charset, search};
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use history::{SearchedArchive, history};
+use member_search::{ArchiveMembers, MemberSearch};
+use suggestion::WiderPatterns;
+
+const EXAMPLES: &str = "\
+Examples:
+  # Show which backups contain a file, and when it changed
+  veritar find app.yml /srv/backups
+
+  # Search for a part of a name
+  veritar find --ignore-case '*contract*' /srv/backups
+
+  # Search listings that `veritar list --format jsonl --hash sha256` wrote
+  veritar find app.yml listings/*.jsonl
+
+Exit codes: 0 a member was found, 1 no member was found or an archive is
+damaged, 2 usage error, 3 an archive could not be searched, 4 input or output
+error.";
+
+#[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Show no progress, and no output without a match").long_help(None)))]
+pub(crate) struct FindArgs {
+    /// Name or path of the member, which may contain wildcards
+    ///
+    /// The wildcards are `*`, `?`, `[…]`, `{a,b}` and `**`, as in rule files. A pattern without a slash matches a name
+    /// in any directory. A pattern must match the complete name, so write `*word*` to search for a part of it. Names
+    /// can be copied from the output of `veritar list`.
+    #[arg(value_name = "PATTERN")]
+    pattern: OsString,
+    /// Archives, saved listings or directories to search
+    ///
+    /// Directories are searched recursively, and `-` is standard input. A listing is the output of
+    /// `veritar list --format jsonl --hash sha256`. If a directory contains no archives, veritar searches the listings
+    /// in it whose names end in `.jsonl`.
+    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    pub(crate) archives: Vec<ArchivePath>,
+    #[command(flatten)]
+    search: SearchArgs,
+    /// Ignore the difference between upper and lower case
+    #[arg(long, short)]
+    ignore_case: bool,
+    #[command(flatten)]
+    names: CharsetArgs,
+    /// Output format
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: FoundFormat,
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum FoundFormat {
+    Text,
+    /// One JSON document
+    Json,
+    /// One JSON object for each member and archive
+    Jsonl,
+}
+
+pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
+    options::check_archives(&args.archives)?;
+    let filter = NamePattern::new(args.pattern.as_encoded_bytes(), args.ignore_case);
+    let filter = filter.map_err(|invalid| CliError::Usage(invalid.to_string()))?;
+    let options = options::read_options(&args.reading, "sha256", "none")?;
+    let max_bytes = options.limits.compared_bytes;
+    let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
+    let mut exit = Exit::Pass;
+    let paths = archives(args, &mut exit)?;
+    // A missing file is not rejected here, because it gets a more specific error when it is opened.
+    let is_missing = |path: &ArchivePath| !path.exists() && !path.is_standard_input();
+    args.names.check(paths.iter().all(|path| path.can_be_read_again() || is_missing(path)))?;
+
+    let count = paths.len();
+    let threads = options.threads;
+    let inside = options::inside(&args.reading);
+    let wider_patterns = WiderPatterns::new(&args.pattern.to_string_lossy(), args.ignore_case);
+    let search = MemberSearch {
+        filter,
+        wider_patterns,
+        names: args.names,
+        inside,
+        options,
+        secrets: SharedSecrets::new(secrets),
+    };
+    let search_archive =
+        move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
+    let mut searched = Vec::new();
+    let mut free_bytes = max_bytes;
+    let mut is_too_large = false;
+    for_each_archive(paths, threads, &args.reading.effort, None, search_archive, |path, reading| {
+        let (archive_exit, found) = report(reading);
+        exit = inspect::worse(exit, archive_exit);
+        if let Some(found) = found {
+            charset::report_guess(found.charset, &path.name());
+            is_too_large = found.is_too_large || free_bytes < found.bytes;
+            free_bytes = free_bytes.saturating_sub(found.bytes);
+            searched.push(SearchedArchive { path: path.clone(), found, is_intact: archive_exit == Exit::Pass });
+        }
+        if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+
+    if is_too_large {
+        output::print_error(&format!(
+            "the matching members need more than {max_bytes} bytes of memory; use a narrower pattern, or raise the \
+             limit with `--limit compared-bytes=N`"
+        ));
+        return Ok(inspect::worse(exit, Exit::Inconclusive));
+    }
+
+    let unread = count.saturating_sub(searched.len());
+    let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
+    let found = history(searched);
+    write(args, &found, count, unread)?;
+    if let Some(suggestion) = suggestion
+        && found.is_empty()
+        && !args.reading.effort.quiet
+    {
+        suggestion.print();
+    }
+    Ok(if found.is_empty() && exit == Exit::Pass { Exit::Fail } else { exit })
+}
+
+/// Reports the problems of one archive or listing. Returns its exit code, and its members unless it could not be read
+/// or is forged.
+fn report(reading: Result<(Option<Unreported<()>>, ArchiveMembers), CliError>) -> (Exit, Option<ArchiveMembers>) {
+    let reported = reading.and_then(|(archive, found)| {
+        let Some(archive) = archive else { return Ok((Exit::Pass, Some(found))) };
+        let (exit, sink_result) = archive.report(ArchiveCount::Several)?.result();
+        Ok((exit, sink_result.map(|()| found)))
+    });
+    reported.unwrap_or_else(|error| {
+        error.print();
+        (error.exit(), None)
+    })
+}
+
+/// Returns the archives and listings to search. Paths that cannot be searched are reported, and may worsen `exit`.
+fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliError> {
+    let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
+    search::report_excluded(&found, &args.reading.effort);
+    for (path, error) in &found.errors {
+        output::print_error(&format!("failed to read {path}: {error}"));
+        *exit = inspect::worse(*exit, Exit::InputOutput);
+    }
+    let mut listings = Vec::new();
+    for directory in &found.empty_directories {
+        let listings_here = listings_in(directory, &found.other_files);
+        if listings_here.is_empty() {
+            output::print_error(&format!("no archive in {directory}; check that it is the right directory"));
+            *exit = inspect::worse(*exit, Exit::Inconclusive);
+        }
+        listings.extend(listings_here);
+    }
+    let (directories, archives): (Vec<ArchivePath>, _) =
+        found.paths.into_iter().partition(|path| path.file().is_some_and(Path::is_dir));
+    for directory in directories {
+        output::print_warning(&format!("{directory} is a data directory, not an archive, and was not searched"));
+    }
+    Ok([archives, listings].concat())
+}
+
+/// Returns the saved listings among the `files` that are in `directory` or below it.
+fn listings_in(directory: &ArchivePath, files: &[String]) -> Vec<ArchivePath> {
+    let directory = directory.name();
+    let is_candidate = |file: &&String| {
+        let file = Path::new(file.as_str());
+        file.starts_with(&directory) && file.extension().is_some_and(|extension| extension == "jsonl")
+    };
+    // A file that cannot be opened is kept, so that the search reports it.
+    let may_be_listing =
+        |path: &ArchivePath| MemberSource::open(path).ok().is_none_or(|source| source.kind == SourceKind::Listing);
+    files.iter().filter(is_candidate).map(|file| ArchivePath::from_report_source(file)).filter(may_be_listing).collect()
+}
+
+fn write(args: &FindArgs, found: &[FoundMember], archives: usize, unread: usize) -> Result<(), CliError> {
+    let written = match args.format {
+        FoundFormat::Text if args.reading.effort.quiet && found.is_empty() => Ok(()),
+        FoundFormat::Text => {
+            let mut out = output::standard();
+            write_found(&mut out, found, archives)
+                .and_then(|()| if unread > 0 { writeln!(out, "could not be read: {unread}") } else { Ok(()) })
+                .and_then(|()| out.flush())
+        }
+        FoundFormat::Json => {
+            let mut out = output::buffered();
+            write_found_document(&mut out, found, archives, unread).and_then(|()| out.flush())
+        }
+        FoundFormat::Jsonl => {
+            let mut out = output::buffered();
+            write_found_lines(&mut out, found).and_then(|()| out.flush())
+        }
+    };
+    written.map_err(|error| CliError::output(&error))
+}

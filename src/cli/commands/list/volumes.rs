@@ -1,0 +1,57 @@
+//! Defines how `veritar list` takes further volumes, and helps users who meant member names, as with `tar --list`.
+
+use std::ops::Deref;
+
+use clap::{Args as ClapArgs, ValueHint};
+use veritar_core::{escaped_message, shell_quoted};
+use veritar_io::ArchivePath;
+
+use crate::cli::args::archive_path::{file_parser, path_parser};
+use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
+
+/// The volumes after the first. They follow either `--volumes` or the archive itself.
+#[derive(Debug, ClapArgs)]
+pub(crate) struct VolumeArgs {
+    /// The same as --volumes
+    #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    #[arg(hide = true, conflicts_with = "volumes")]
+    positional_volumes: Vec<ArchivePath>,
+    /// Further volumes of the archive, in order
+    ///
+    /// Volumes are the files that `tar --multi-volume` or `split` writes. Put this option after ARCHIVE.
+    #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    volumes: Vec<ArchivePath>,
+}
+
+impl Deref for VolumeArgs {
+    type Target = [ArchivePath];
+
+    fn deref(&self) -> &[ArchivePath] {
+        if self.volumes.is_empty() { &self.positional_volumes } else { &self.volumes }
+    }
+}
+
+impl VolumeArgs {
+    /// Rejects directories. The parser accepts them, so that the error can be followed by an explanation.
+    pub(super) fn check(&self) -> Result<(), CliError> {
+        match self.positional_volumes.iter().find(|path| path.is_directory()) {
+            Some(directory) => Err(CliError::Usage(format!("{directory} is a directory, not a volume"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Explains that the arguments after `archive` are not member names. Call this after a problem was reported.
+    pub(super) fn explain_positional(&self, archive: &ArchivePath) {
+        let Some(volume) = self.positional_volumes.iter().find(|path| *path != archive) else { return };
+        let quoted = |path: &ArchivePath| {
+            if path.is_standard_input() { "-".to_owned() } else { escaped_message(&shell_quoted(&path.name())) }
+        };
+        output::print_note(&format!(
+            "{volume} was taken as the next volume of the archive, which may be the cause of the problem above; if \
+             you meant a member, run `veritar list {} --only {}`",
+            quoted(archive),
+            quoted(volume)
+        ));
+    }
+}

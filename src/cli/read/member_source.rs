@@ -1,0 +1,99 @@
+//! Opens a file that may be an archive or a saved listing, for `diff` and `find`.
+
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::ops::ControlFlow;
+
+use veritar_core::{Entry, TextReader, decode_text, escaped};
+use veritar_io::ArchivePath;
+use veritar_report::is_json_listing;
+use veritar_verify::{Archive, Digests, Error, ListingError, ReadOptions, is_jsonl, is_other_listing, read_jsonl};
+
+use super::inspect;
+use crate::cli::terminal::exit::CliError;
+
+/// The number of bytes at the start of a file from which its kind is detected.
+const START_BYTES: u64 = 512;
+
+/// The kind of a file, according to its first bytes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SourceKind {
+    /// A listing in the format `jsonl`.
+    Listing,
+    /// Any other JSON, such as a receipt.
+    Json,
+    /// Anything else.
+    Archive,
+}
+
+/// A file whose kind is known, and which can still be read from its start.
+pub(crate) struct MemberSource<'a> {
+    pub(crate) kind: SourceKind,
+    path: &'a ArchivePath,
+    content: Box<dyn Read + Send>,
+}
+
+impl<'a> MemberSource<'a> {
+    /// Opens `path`. Fails for a listing in a format that veritar writes but cannot read.
+    pub(crate) fn open(path: &'a ArchivePath) -> Result<Self, CliError> {
+        let unreadable = |error| input_error(path, error);
+        let mut file = path.reader().map_err(unreadable)?;
+        let mut start = Vec::new();
+        file.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
+
+        let text = decode_text(&start);
+        let kind = if text.contains(&0) {
+            SourceKind::Archive
+        } else if is_other_listing(&text) || is_json_listing(&text) {
+            return Err(CliError::Usage(format!(
+                "{path} is a listing in a format that veritar cannot read; write it with `--format jsonl --hash sha256`"
+            )));
+        } else if is_jsonl(&text) {
+            SourceKind::Listing
+        } else if text.trim_ascii_start().starts_with(b"{") {
+            SourceKind::Json
+        } else {
+            SourceKind::Archive
+        };
+        Ok(Self { kind, path, content: Box::new(Cursor::new(start).chain(file)) })
+    }
+
+    pub(crate) fn into_archive(self, options: &ReadOptions) -> Archive {
+        // A file is opened again, because its own source is faster than a plain reader.
+        if self.path.can_be_read_again() {
+            return inspect::with_signatures(self.path, options);
+        }
+        inspect::add_signatures(Archive::from_reader(&self.path.name(), self.content), self.path, options)
+    }
+
+    pub(crate) fn into_listing(self) -> SavedListing {
+        SavedListing { name: self.path.name(), lines: Box::new(BufReader::new(TextReader::new(self.content))) }
+    }
+
+    /// Returns the content, up to `max_bytes`.
+    pub(crate) fn into_bytes(self, max_bytes: u64) -> Result<Vec<u8>, CliError> {
+        let mut bytes = Vec::new();
+        self.content.take(max_bytes).read_to_end(&mut bytes).map_err(|error| input_error(self.path, error))?;
+        Ok(bytes)
+    }
+}
+
+fn input_error(path: &ArchivePath, error: io::Error) -> CliError {
+    Error::Input { archive: path.name(), error }.into()
+}
+
+/// A listing that `veritar list --format jsonl` wrote.
+pub(crate) struct SavedListing {
+    name: String,
+    lines: Box<dyn BufRead>,
+}
+
+impl SavedListing {
+    /// Passes each member with its digests to `receive`, until that returns `Break`.
+    pub(crate) fn read(self, receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>) -> Result<(), CliError> {
+        let Self { name, lines } = self;
+        read_jsonl(lines, receive).map_err(|error| match error {
+            ListingError::Input(error) => Error::Input { archive: name, error }.into(),
+            ListingError::Line { .. } => CliError::Usage(format!("{}: {error}", escaped(name.as_bytes()))),
+        })
+    }
+}
