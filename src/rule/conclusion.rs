@@ -16,7 +16,7 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{CappedFindings, Finding, Location, escaped_short};
 
 use crate::catalog::ARCHIVE_ONLY;
-use crate::condition::ConditionResult;
+use crate::condition::{Captures, ConditionResult};
 use crate::content_findings::content_findings;
 use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation, RuleSelection};
 use crate::evaluator::RuleEvaluator;
@@ -138,7 +138,7 @@ struct Conclusion<'j> {
 struct ActiveSet {
     applied: Applied,
     set: Arc<RuleSet>,
-    captures: Vec<(String, String)>,
+    captures: Captures,
 }
 
 impl Conclusion<'_> {
@@ -230,7 +230,7 @@ impl ActiveSet {
             data: rule.data.clone(),
             status: rule.status,
             covered_by: rule.covered_by.clone(),
-            note: rule.note.as_ref().map(|note| expand(note, &self.captures)),
+            note: rule.note.as_ref().map(|note| expand(note, &self.captures.values)),
         })
     }
 
@@ -242,7 +242,7 @@ impl ActiveSet {
             product: set.product.clone(),
             sha256: Sha256::digest(set.text()).into(),
             root: set.root.is_some().then(|| applied.path.clone()),
-            captures: captures.clone(),
+            captures: captures.values.clone(),
             why: applied.reason.clone(),
             is_only_match,
         }
@@ -319,7 +319,7 @@ fn apply_policy(
         FindingTopic::LinkTarget | FindingTopic::Other => None,
     };
     let overrides = match key {
-        Some(key) => set.archive.policy(key)?.expanded(captures),
+        Some(key) => set.archive.policy(key)?.expanded(&captures.values),
         None => FindingOverrides::default(),
     };
     // A policy normally replaces the severity of the check. For an absolute path, which nearly all programs extract

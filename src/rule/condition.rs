@@ -5,6 +5,15 @@
 
 use std::cmp::Ordering;
 
+/// The values that the `[[capture]]` rules of a rule set have found in one root.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Captures {
+    /// The name and value of each group that has exactly one value.
+    pub(crate) values: Vec<(String, String)>,
+    /// The names of the groups that have several different values.
+    pub(crate) conflicting: Vec<String>,
+}
+
 /// The conditions of a rule. The rule applies if all of them hold.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Conditions(pub(crate) Vec<Condition>);
@@ -46,13 +55,16 @@ impl Conditions {
         self.0.iter().map(|condition| condition.group.as_str())
     }
 
-    /// Evaluates the conditions. `captures` holds the name and value of each group.
-    pub(crate) fn check(&self, captures: &[(String, String)]) -> ConditionResult<'_> {
+    /// Evaluates the conditions.
+    pub(crate) fn check(&self, captures: &Captures) -> ConditionResult<'_> {
         let mut unknown = None;
         for condition in &self.0 {
-            match captures.iter().find(|(group, _)| *group == condition.group) {
+            let has_conflict = captures.conflicting.contains(&condition.group);
+            match captures.values.iter().find(|(group, _)| *group == condition.group) {
                 Some((_, value)) if !condition.holds(value) => return ConditionResult::Fails,
                 Some(_) => {}
+                None if has_conflict && condition.requires_no_value() => return ConditionResult::Fails,
+                None if has_conflict => unknown = unknown.or(Some(condition.group.as_str())),
                 // The group has no value. For `!~`, that counts as an empty list, because programs usually omit a list
                 // that is empty. An empty list lacks every word, so the condition holds.
                 None if condition.comparisons.iter().all(|(operator, _)| matches!(operator, Operator::Lacks)) => {}
@@ -74,6 +86,18 @@ impl Condition {
     pub(crate) fn parse(group: &str, text: &str) -> Result<Self, String> {
         let comparisons = text.split(',').map(|part| comparison(part.trim())).collect::<Result<Vec<_>, _>>()?;
         Ok(Self { group: group.to_owned(), comparisons })
+    }
+
+    /// Returns the first expected value that looks like a version range of npm, Cargo or pip, such as `^3.2`. veritar
+    /// compares such a value as literal text, which is probably not what the author meant.
+    pub(crate) fn unsupported_range(&self) -> Option<&str> {
+        let mut values = self.comparisons.iter().map(|(_, expected)| expected.as_str());
+        values.find(|value| value.starts_with(['~', '^']))
+    }
+
+    /// Returns whether the condition contains `!~*`, which fails for every value.
+    fn requires_no_value(&self) -> bool {
+        self.comparisons.iter().any(|(operator, expected)| matches!(operator, Operator::Lacks) && expected == "*")
     }
 
     fn holds(&self, value: &str) -> bool {
@@ -153,9 +177,22 @@ mod tests {
         }
     }
 
+    fn captured(group: &str, value: &str) -> Captures {
+        Captures { values: vec![(group.to_owned(), value.to_owned())], conflicting: Vec::new() }
+    }
+
+    #[test]
+    fn conflicting_values_are_not_an_empty_list() {
+        let captures = Captures { values: Vec::new(), conflicting: vec!["skipped".to_owned()] };
+        for (text, expected) in [("!~db", ConditionResult::Unknown("skipped")), ("!~*", ConditionResult::Fails)] {
+            let conditions = Conditions(vec![Condition::parse("skipped", text).unwrap()]);
+            assert_eq!(conditions.check(&captures), expected, "{text}");
+        }
+    }
+
     #[test]
     fn all_comparisons_must_hold_for_a_known_value() {
-        let captures = [("version".to_owned(), "3.4.5".to_owned())];
+        let captures = captured("version", "3.4.5");
         for (text, expected) in [
             (">=3.2, <3.5", ConditionResult::Holds),
             (">=3.2, <3.4.5", ConditionResult::Fails),
@@ -167,18 +204,18 @@ mod tests {
         ] {
             let conditions = Conditions(vec![Condition::parse("version", text).unwrap()]);
             assert_eq!(conditions.check(&captures), expected, "{text}");
-            assert_eq!(conditions.check(&[]), ConditionResult::Unknown("version"), "{text}");
+            assert_eq!(conditions.check(&Captures::default()), ConditionResult::Unknown("version"), "{text}");
         }
 
-        let lacks = |captures: &[(String, String)]| {
+        let lacks = |captures: &Captures| {
             let conditions = Conditions(vec![Condition::parse("skipped", "!~db, !~lfs").unwrap()]);
             conditions.check(captures) == ConditionResult::Holds
         };
-        let skipped = |list: &str| [("skipped".to_owned(), list.to_owned())];
+        let skipped = |list: &str| captured("skipped", list);
         let lacks_all = Conditions(vec![Condition::parse("skipped", "!~*").unwrap()]);
-        assert_eq!(lacks_all.check(&[]), ConditionResult::Holds);
+        assert_eq!(lacks_all.check(&Captures::default()), ConditionResult::Holds);
         assert_eq!(lacks_all.check(&skipped("db2")), ConditionResult::Fails);
-        assert!(lacks(&[]) && lacks(&skipped("uploads,db2")) && !lacks(&skipped("uploads, lfs")));
+        assert!(lacks(&Captures::default()) && lacks(&skipped("uploads,db2")) && !lacks(&skipped("uploads, lfs")));
 
         for invalid in ["", ">=", "1,,2", "==3", ">>3"] {
             assert!(Condition::parse("version", invalid).is_err(), "{invalid}");

@@ -56,7 +56,13 @@ impl Checker<'_> {
         for (group, text) in table.table("when").map(TableReader::into_strings).unwrap_or_default() {
             self.check_group(&group.value, &group.span);
             match Condition::parse(&group.value, &text.value) {
-                Ok(condition) => conditions.push(condition),
+                Ok(condition) => {
+                    if let Some(range) = condition.unsupported_range() {
+                        let message = format!("`{range}` is compared as literal text, not as a range of versions");
+                        self.warnings.invalid_with_help(&text.span, message, "write a range as \">=3.2, <4\"");
+                    }
+                    conditions.push(condition);
+                }
                 Err(message) => self.problems.invalid(&text.span, message),
             }
         }
