@@ -26,9 +26,6 @@ use crate::selection::{Applied, Selection, select};
 use crate::set::{FindingOverrides, RuleSet, RuleSeverity, expand};
 use crate::set_findings::{ArchiveContext, SetFindings};
 
-/// The maximum number of errors per code that are listed for a secondary rule set.
-const MAX_ERRORS_PER_CODE: u64 = 8;
-
 impl RuleEvaluator {
     /// Selects the rule sets that apply, and returns their findings together with those of the extraction check.
     pub fn finish(mut self, facts: &ArchiveFacts) -> Evaluation {
@@ -60,6 +57,7 @@ impl RuleEvaluator {
             archive: &archive,
             sets: &self.sets,
             roots: &mut self.roots,
+            findings_per_code: self.limits.findings_per_code,
         };
         let in_use: Vec<ActiveSet> = in_use.into_iter().filter_map(|applied| conclusion.activate(applied)).collect();
         for group in self.extraction.finish(self.depth) {
@@ -132,6 +130,7 @@ struct Conclusion<'j> {
     archive: &'j Location,
     sets: &'j [Arc<RuleSet>],
     roots: &'j mut [Option<Roots>],
+    findings_per_code: u64,
 }
 
 /// A rule set that applies to a root, and the values captured there.
@@ -162,10 +161,10 @@ impl Conclusion<'_> {
             // A set can apply to several roots, but its archive-wide results are reported only once.
             let is_first = !in_use.iter().take(index).any(|earlier| earlier.applied.set == active.applied.set);
             if is_first {
-                self.add_findings(active, Scope::ArchiveAndRoot, findings);
+                self.add_findings(active, Scope::ArchiveAndRoot, Severity::Info, findings);
                 evaluation.coverage.extend(active.coverage());
             } else {
-                self.add_findings(active, Scope::Root, findings);
+                self.add_findings(active, Scope::Root, Severity::Info, findings);
             }
             evaluation.rule_sets.push(active.describe(is_only_match));
         }
@@ -202,18 +201,26 @@ impl Conclusion<'_> {
         findings.extend(errors);
     }
 
+    /// Returns the errors of a rule set, followed by a note for each code that has more errors than are listed.
     fn errors(&mut self, active: &ActiveSet, scope: Scope) -> Vec<Finding> {
-        let mut findings = CappedFindings::new(MAX_ERRORS_PER_CODE);
-        self.add_findings(active, scope, &mut findings);
-        findings.finish(self.archive).into_iter().filter(|finding| finding.severity == Severity::Error).collect()
+        let mut findings = CappedFindings::new(self.findings_per_code);
+        self.add_findings(active, scope, Severity::Error, &mut findings);
+        findings.finish(self.archive)
     }
 
-    fn add_findings(&mut self, active: &ActiveSet, scope: Scope, findings: &mut CappedFindings) {
+    fn add_findings(
+        &mut self,
+        active: &ActiveSet,
+        scope: Scope,
+        min_severity: Severity,
+        findings: &mut CappedFindings,
+    ) {
         let ActiveSet { applied, set, captures } = active;
         let roots = self.roots.get_mut(applied.set).and_then(Option::as_mut);
         let Some(state) = roots.and_then(|roots| roots.get_mut(applied.root)) else { return };
         let (context, archive) = (self.context, self.archive);
-        let mut set_findings = SetFindings { set, root: &applied.path, state, context, captures, archive, findings };
+        let mut set_findings =
+            SetFindings { set, root: &applied.path, state, context, captures, archive, findings, min_severity };
         if scope == Scope::ArchiveAndRoot {
             set_findings.add_for_archive();
         }
