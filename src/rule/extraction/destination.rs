@@ -62,7 +62,7 @@ impl ExtractionCheck {
         let route = destination.route();
         // This must come first, because the next step adds the member's own directories to the path index.
         if route == Route::ThroughLink {
-            self.report_written_through_link(entry, path, destination.with_all_links_followed());
+            self.report_written_through_link(entry, path, &destination);
         }
         self.check_overwritten(entry, path, &destination);
 
@@ -88,12 +88,16 @@ impl ExtractionCheck {
     }
 
     /// Reports the most serious consequence of writing a member through a link.
-    fn report_written_through_link(&mut self, entry: &Entry<'_>, path: &[u8], destination: &Resolution) {
+    fn report_written_through_link(&mut self, entry: &Entry<'_>, path: &[u8], destination: &Destination) {
+        // Only a file is written through a link that has its own path. Other members replace such a link, so only the
+        // links among their parents must lead to a directory.
+        let written = if entry.kind.is_file() { destination.with_all_links_followed() } else { &destination.created };
+        let destination = destination.with_all_links_followed();
         if destination.leads_outside {
             self.report_outside(entry, "written through a symbolic link that leads outside the extraction directory");
         } else if destination.is_endless {
             self.report_endless(entry, "written through");
-        } else if entry.kind.is_file() && !self.has_linked_directory(path, destination) {
+        } else if written.has_link && !self.has_linked_directory(path, written) {
             let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
             self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
         } else {
@@ -105,10 +109,9 @@ impl ExtractionCheck {
         }
     }
 
-    /// The file at `path` is written through a link. Returns whether the directory that the link leads to exists.
-    /// Extractors create missing
-    /// parents of a member, but not the missing target of a link. For `link/a` with `link -> data`, an earlier member
-    /// must therefore have created `data`.
+    /// The member at `path` is written through a link. Returns whether the directory that the link leads to exists.
+    /// Extractors create missing parents of a member, but not the missing target of a link. For `link/a` with
+    /// `link -> data`, an earlier member must therefore have created `data`.
     ///
     /// If `destination` has several places, it is enough that the directory exists for one of them.
     fn has_linked_directory(&self, path: &[u8], destination: &Resolution) -> bool {
@@ -227,6 +230,14 @@ mod tests {
         for members in cases {
             assert_eq!(through_link_severity(members), Some(Severity::Error), "{members:?}");
         }
+    }
+
+    #[test]
+    fn other_members_behind_a_link_to_a_missing_directory_are_errors() {
+        assert_eq!(through_link_severity(&["l -> d", "l/s/", "l/s/x"]), Some(Severity::Error));
+        assert_eq!(through_link_severity(&["l -> d", "l/s -> x"]), Some(Severity::Error));
+        assert_eq!(through_link_severity(&["d/", "l -> d", "l/s/", "l/s/x"]), Some(Severity::Warning));
+        assert_eq!(through_link_severity(&["l -> missing/d", "l/"]), Some(Severity::Warning));
     }
 
     #[test]
