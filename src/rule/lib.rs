@@ -73,6 +73,7 @@ mod evaluator;
 mod expression_set;
 mod extraction;
 mod kind;
+mod lookalike;
 mod matcher;
 mod outline;
 mod overlaps;

@@ -207,7 +207,7 @@ pub(crate) fn line_number(text: &str, offset: usize) -> usize {
 }
 
 /// Returns the byte range of the line that contains `offset`, without the line ending.
-fn line_around(text: &str, offset: usize) -> Range<usize> {
+pub(crate) fn line_around(text: &str, offset: usize) -> Range<usize> {
     let offset = text.floor_char_boundary(offset);
     let (before, after) = text.split_at_checked(offset).unwrap_or((text, ""));
     let start = before.rfind('\n').map_or(0, |index| index.saturating_add(1));

@@ -5,14 +5,25 @@ use std::ops::Range;
 use strsim::levenshtein;
 use toml::de::{DeInteger, DeTable, DeValue};
 
+use crate::lookalike;
 use crate::problem::Problems;
 
 /// Parses a TOML file and reports its syntax errors. The result has everything that could be read.
 pub fn parse_toml<'t>(text: &'t str, problems: &Problems) -> toml::Spanned<DeTable<'t>> {
     let (table, errors) = DeTable::parse_recoverable(text);
+    let mut reported_lookalike = None;
     for error in errors {
         // An error without a span is about the end of the file.
-        problems.syntax(error.span().unwrap_or(text.len()..text.len()), error.message());
+        let span = error.span().unwrap_or(text.len()..text.len());
+        match lookalike::find_on_line(text, span.start) {
+            None => problems.syntax(span, error.message()),
+            // One such character often causes several errors on its line.
+            Some(found) if reported_lookalike.as_ref() == Some(&found.span) => {}
+            Some(found) => {
+                problems.syntax(found.span.clone(), found.value);
+                reported_lookalike = Some(found.span);
+            }
+        }
     }
     table
 }
