@@ -96,7 +96,7 @@ pub use catalog::{
     single_file_rules,
 };
 pub use directory::BackupDirectory;
-pub use draft::{Draft, DraftError, DraftInfo, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
+pub use draft::{Draft, DraftError, DraftInfo, DraftMode, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
 pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
 pub use evaluator::{ProbeRequest, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};

@@ -106,7 +106,9 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
     // The position in `out` just after the most recent `*`.
     let mut last_star = None;
     for word in WORDS.iter().flat_map(|words| words.find_iter(name)) {
-        let Some(constant) = constant_bytes(word.as_bytes(), min_number) else { continue };
+        let is_date = is_date_word(word.as_bytes(), name);
+        let constant = if is_date { Some(0) } else { constant_bytes(word.as_bytes(), min_number) };
+        let Some(constant) = constant else { continue };
         push_literal(name.get(at..word.start().saturating_add(constant)).unwrap_or_default(), out);
         // If only separators follow the previous `*`, that `*` covers this word as well. A date thus becomes a single
         // `*`.
@@ -119,6 +121,24 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
         at = word.end();
     }
     push_literal(name.get(at..).unwrap_or_default(), out);
+}
+
+/// Returns whether `word`, which is part of `name`, is a weekday or a month, as in `dump-Monday.sql` or `Mar01.tar`.
+fn is_date_word(word: &[u8], name: &[u8]) -> bool {
+    const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
+    const MONTHS: &str = "january february march april may june july august september october november december";
+    const ABBREVIATION_BYTES: usize = 3;
+    let letters = word.split(u8::is_ascii_digit).next().unwrap_or_default();
+    let is_full = |list: &str| list.split(' ').any(|full| full.as_bytes().eq_ignore_ascii_case(letters));
+    let is_abbreviated = |list: &str| {
+        let mut abbreviations = list.split(' ').filter_map(|full| full.get(..ABBREVIATION_BYTES));
+        abbreviations.any(|abbreviation| abbreviation.as_bytes().eq_ignore_ascii_case(letters))
+    };
+
+    // Words such as `mon` and `may` have other meanings, so they need some context.
+    let has_number = name.iter().any(u8::is_ascii_digit);
+    let is_weekday = is_full(WEEKDAYS) || (is_abbreviated(WEEKDAYS) && (has_number || !name.starts_with(word)));
+    is_weekday || (has_number && (is_full(MONTHS) || is_abbreviated(MONTHS)))
 }
 
 /// Splits a word into a constant prefix and a rest that changes from backup to backup. Returns the length of the
@@ -269,6 +289,8 @@ mod tests {
             ("a/key.pem", "a/key.pem"),
             ("etcd3/wal-v3/x.sha256", "etcd3/wal-v3/x.sha256"),
             ("17.jpg", "*.jpg"),
+            ("Sunday/dump-Mon.sql", "*/dump-*.sql"),
+            ("site-01-Mar-2026/mon.conf", "site-*/mon.conf"),
             ("backup1631549510.tar", "backup*.tar"),
             ("dump-2021-09-13T10:11:12Z.sql", "dump-*.sql"),
             ("dtr-backup-v2.9.4-online/x", "dtr-backup-v*-online/x"),

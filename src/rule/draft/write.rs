@@ -3,18 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{DraftInfo, DraftRule, Proposal, expected_minimum};
+use super::{DraftInfo, DraftMode, DraftRule, Proposal, Requirement, essentials};
 
-/// Returns the text of the rule file. `archives` is the number of archives that the draft is based on.
-pub(super) fn text(info: &DraftInfo, archives: usize, detect: &[String], rules: &[DraftRule]) -> String {
+/// Returns the text of the rule file.
+pub(super) fn text(info: &DraftInfo, detect: &[String], rules: &[DraftRule]) -> String {
     let mut out = String::new();
-    write_head(&mut out, info, archives);
+    write_head(&mut out, info);
     write_detect(&mut out, detect);
     write_archive(&mut out, info);
-    out.push_str(
-        "\n# The members. `*` replaces parts of names that probably change from backup to backup. Check each pattern: one that is\n\
-         # too wide hides a missing member, one that is too narrow fails the next backup.\n",
-    );
+    out.push_str("\n# Required members. `*` matches the parts of a name that change, such as dates.\n");
     let mut ids = BTreeSet::new();
     for rule in rules {
         write_rule(&mut out, rule, &mut ids);
@@ -22,36 +19,36 @@ pub(super) fn text(info: &DraftInfo, archives: usize, detect: &[String], rules: 
     out
 }
 
-fn write_head(out: &mut String, info: &DraftInfo, archives: usize) {
-    let first_step = if archives == 1 {
-        "# The draft is strict: a backup that lacks a single member fails. Before you use it:\n\
-         #   1. Lower each `count.min`, and `entries.min`, to the number in your smallest good backup. Set `count.min = 0` for\n\
-         #      optional members, and remove rules for members that do not matter."
-    } else {
-        "# What differs between these archives is left open: numbers may get smaller by as much as they varied, and `count.min = 0`\n\
-         # is for members that one of them lacks. Before you use it:\n\
-         #   1. Remove rules for members that do not matter."
+fn write_head(out: &mut String, info: &DraftInfo) {
+    let summary = match info.mode {
+        DraftMode::Strict => {
+            "# This draft requires every member that all of the source backups have.\n\
+             # Set `count.min = 0` for optional members, and lower counts that may fall."
+        }
+        DraftMode::Tolerant => {
+            "# This draft requires databases, configuration files and top-level directories.\n\
+             # Other files, such as uploads, logs and caches, may come and go."
+        }
     };
     // Writing to a string cannot fail.
     let _ = write!(
         out,
         "# Drafted by `veritar rules init` from {}.\n\
          #\n\
-         {first_step}\n\
-         #   2. Check the patterns: use `*` for parts of names that change, and only for those.\n\
-         #   3. Write into each `why` what is lost without the member.\n\
-         #   4. Add what a draft cannot know: keys that belong to a certificate ([[pair]]), numbers without gaps ([[group]]),\n\
-         #      forbidden members ([[forbidden]]), the maximum age (archive.max-age), and data that is not in the backup by design\n\
-         #      ([[coverage]]). `veritar rules show template` explains every key.\n\
-         #   5. Run `veritar rules check FILE`, then `veritar verify --rules FILE` on other good backups and on a bad one.\n",
+         {summary}\n\
+         #\n\
+         # Add an [[entry]] for any other file that a restore needs, and delete the\n\
+         # rules that you do not need. Then try the file on another backup:\n\
+         #   veritar verify --rules FILE ARCHIVE\n\
+         # `veritar rules show template` explains every key.\n",
         info.source
     );
     if let Some(first) = info.recognised.first() {
         let _ = write!(
             out,
             "#\n\
-             # The built-in rule set `{}` recognises this backup, and checks more than a draft can.\n\
-             # To use its rules and add your own, start a file with `extends = \"{first}\"` instead.\n",
+             # The built-in rule set `{}` checks this backup more thoroughly.\n\
+             # To build on it, start your file with `extends = \"{first}\"` instead.\n",
             info.recognised.join("`, `"),
         );
     }
@@ -61,14 +58,11 @@ fn write_head(out: &mut String, info: &DraftInfo, archives: usize) {
 
 fn write_detect(out: &mut String, patterns: &[String]) {
     if patterns.is_empty() {
-        out.push_str(
-            "\n# There is no [detect], because the names are not specific enough: select the file with `--rules`.\n",
-        );
+        out.push_str("\n# The names are too general for a [detect] table. Select this file with `--rules`.\n");
         return;
     }
     out.push_str(
-        "\n# `--rules auto` recognises archives in which one of these matches. Do not list a member that a rule below requires: without\n\
-         # it, the archive would be unknown instead of incomplete.\n\
+        "\n# `--rules auto` applies this file if any of these patterns matches a member.\n\
          [detect]\nany = [\n",
     );
     for pattern in patterns {
@@ -78,20 +72,26 @@ fn write_detect(out: &mut String, patterns: &[String]) {
 }
 
 fn write_archive(out: &mut String, info: &DraftInfo) {
-    let entries = info.entries.max(1);
-    let _ = write!(out, "\n[archive]\nentries.min = {entries}   # with directories, as in `tar --list`\n");
-    out.push_str("entries.why = \"good backups have at least this many\"\n");
+    out.push_str("\n[archive]\n");
+    if info.mode == DraftMode::Strict {
+        let _ = writeln!(out, "entries.min = {}   # Directories count as members.", info.entries.max(1));
+        out.push_str("entries.why = \"Good backups have at least this many members.\"\n");
+    }
     // Each policy is strict if the archives satisfy it, and lenient otherwise.
     for (is_satisfied, strict, lenient) in [
         (info.encrypted, r#"encryption = "required""#, r#"encryption = "recommended"   # or "not-needed""#),
         (
             info.has_end_marker,
             r#"end-marker = "required""#,
-            "# There is no complete end-of-archive marker; find out why.",
+            "# There is no complete end-of-archive marker. Find out why.",
         ),
-        (info.no_trailing_data, r#"trailing-data = "forbidden""#, r#"trailing-data = "reported"   # find out why"#),
-        (info.unique_paths, "unique = true", "unique = false   # some paths occur twice; find out why"),
-        (info.safe_paths, r#"paths = "safe""#, r#"paths = "warn"   # absolute paths, `..` or the like; find out why"#),
+        (
+            info.no_trailing_data,
+            r#"trailing-data = "forbidden""#,
+            r#"trailing-data = "reported"   # Data follows the end of the archive."#,
+        ),
+        (info.unique_paths, "unique = true", "unique = false   # Some paths occur twice."),
+        (info.safe_paths, r#"paths = "safe""#, r#"paths = "warn"   # Some paths are absolute or unsafe."#),
     ] {
         let _ = writeln!(out, "{}", if is_satisfied { strict } else { lenient });
     }
@@ -99,11 +99,11 @@ fn write_archive(out: &mut String, info: &DraftInfo) {
 
 fn write_rule(out: &mut String, rule: &DraftRule, ids: &mut BTreeSet<String>) {
     let _ = writeln!(out, "\n[[entry]]\nid = {}", quoted(&identifier(&rule.pattern, ids)));
-    if rule.pattern.ends_with("**") {
-        out.push_str("# Too many different names for a rule each. Add rules for those that matter.\n");
+    if rule.requirement == Requirement::Member && rule.pattern.ends_with("**") {
+        out.push_str("# This directory has too many names to list. Add rules for the important ones.\n");
     }
     let _ = writeln!(out, "path = {}", quoted(&rule.pattern));
-    let min = expected_minimum(&rule.counts);
+    let min = essentials::min_count(rule);
     if min != 1 {
         let _ = writeln!(out, "count.min = {min}");
     }
@@ -125,17 +125,30 @@ fn write_rule(out: &mut String, rule: &DraftRule, ids: &mut BTreeSet<String>) {
         Some(Proposal { kind, content: None }) => writeln!(out, "probe = {}", quoted(kind)),
         None => Ok(()),
     };
-    let _ = writeln!(out, "why = {}", quoted(&reason(&rule.counts)));
+    let _ = writeln!(out, "why = {}", quoted(&reason(rule)));
 }
 
-/// Returns the `why` of a rule, which states how many such members the archives have.
-fn reason(counts: &[u64]) -> String {
+/// Returns the `why` of a rule.
+fn reason(rule: &DraftRule) -> String {
+    let reason = match rule.requirement {
+        Requirement::Member => return count_reason(&rule.counts),
+        Requirement::Database | Requirement::DatedDatabase => "A restore needs this database or dump.",
+        Requirement::Configuration => "A restore needs this configuration file.",
+        Requirement::File => "Good backups contain this file.",
+        Requirement::Content => "Good backups have files in this directory.",
+        Requirement::Directory => "Good backups contain this directory, although it may be empty.",
+    };
+    reason.to_owned()
+}
+
+/// States how many matching members the archives have.
+fn count_reason(counts: &[u64]) -> String {
     let (min, max) = (counts.iter().min().copied(), counts.iter().max().copied());
     match (min.unwrap_or_default(), max.unwrap_or_default()) {
-        (0, _) => "some good backups have it".to_owned(),
-        (1, 1) => "good backups have it".to_owned(),
-        (min, max) if min == max => format!("good backups have {max} of them"),
-        (min, max) => format!("good backups have {min} to {max} of them"),
+        (0, _) => "Some good backups contain this member.".to_owned(),
+        (1, 1) => "Good backups contain this member.".to_owned(),
+        (min, max) if min == max => format!("Good backups contain {max} such members."),
+        (min, max) => format!("Good backups contain {min} to {max} such members."),
     }
 }
 

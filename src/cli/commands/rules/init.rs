@@ -13,12 +13,13 @@ use veritar_core::{Depth, Entry, Finding, Limits, escaped, normalized};
 use veritar_io::{ArchivePath, Chunk, touch_pages, zeros};
 use veritar_probe::{DigestScope, ProbeInput, ProbeRunner};
 use veritar_rule::{
-    Draft, DraftError, DraftInfo, EndMarker, ExtractionCheck, FindingGroup, FindingTopic, MAX_DRAFT_ARCHIVES, Proposal,
+    Draft, DraftError, DraftInfo, DraftMode, EndMarker, ExtractionCheck, FindingGroup, FindingTopic, Proposal,
     RuleEvaluator, RuleSelection, built_in_rules, expected_minimum, find_built_in,
 };
 use veritar_verify::{ArchiveReader, DigestHasher, HashAlgorithms, Progress, ReadOptions};
 
-use crate::cli::args::archive_path::file_parser;
+use super::sources;
+use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, options};
 use crate::cli::read::inspect::{self, ArchiveCount};
@@ -26,21 +27,39 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
+const EXAMPLES: &str = "\
+Examples:
+  # Draft rules from one backup, and check the next backup with them
+  veritar rules init --from shop-2026-03-01.tar.gz > shop.toml
+  veritar verify --rules shop.toml shop-2026-03-02.tar.gz
+
+  # Draft rules from all backups in a directory
+  veritar rules init --from /backups/shop > shop.toml";
+
 #[derive(Debug, ClapArgs)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")))]
+#[command(mut_arg("quiet", |quiet| quiet.help("Do not show progress")), after_help = EXAMPLES)]
 pub(crate) struct RulesInit {
-    /// An archive that is known to be good; `-` is standard input. With several, such as those of the last days, what
-    /// differs between them is left open (repeatable)
-    #[arg(long, value_name = "ARCHIVE", required = true, value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    /// Good backups, or directories that contain them
+    ///
+    /// `-` reads standard input. With several backups, the draft requires only what all of them contain. At most 64
+    /// archives are read; if a directory has more, the newest ones are used.
+    #[arg(long, value_name = "PATH", required = true, num_args = 1..)]
+    #[arg(value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) from: Vec<ArchivePath>,
-    /// ID of the rule set [default: from the archive's name]
+    /// Require every member of the backups
+    ///
+    /// By default, the draft requires databases, configuration files and top-level directories, and lets other files
+    /// come and go. Use this option for backups whose list of members never changes.
+    #[arg(long)]
+    pub(crate) strict: bool,
+    /// ID of the rule set [default: from the file name]
     #[arg(long, value_name = "ID")]
     pub(crate) id: Option<String>,
-    /// Title of the rule set [default: from the archive's name]
-    #[arg(long, value_name = "TEXT")]
+    /// Title of the rule set [default: from the file name]
+    #[arg(long, value_name = "TEXT", hide_short_help = true)]
     pub(crate) title: Option<String>,
-    /// Product that makes such backups, in one word [default: from the archive's name]
-    #[arg(long, value_name = "WORD")]
+    /// One-word product name [default: from the file name]
+    #[arg(long, value_name = "WORD", hide_short_help = true)]
     pub(crate) product: Option<String>,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
@@ -48,20 +67,22 @@ pub(crate) struct RulesInit {
 
 pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
     options::check_archives(&args.from)?;
-    if args.from.len() > MAX_DRAFT_ARCHIVES {
-        return Err(CliError::Usage(format!("--from takes up to {MAX_DRAFT_ARCHIVES} archives")));
-    }
-    let naming = draft_info(args)?;
+    let paths = match sources::archives(&args.from)? {
+        ControlFlow::Continue(paths) => paths,
+        ControlFlow::Break(exit) => return Ok(exit),
+    };
+    let count = if paths.len() > 1 { ArchiveCount::Several } else { ArchiveCount::One };
+    let naming = draft_info(args, &paths)?;
     let options = options::read_options(&args.reading, "none", "none")?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.from.iter().any(ArchivePath::is_standard_input))?;
 
     let mut draft = Draft::new(&options.limits);
     let mut archives = Vec::new();
-    for path in &args.from {
+    for path in &paths {
         if !archives.is_empty() {
             draft.begin_next_archive();
         }
-        match read(path, args, &options, &mut secrets, draft)? {
+        match read(path, count, args, &options, &mut secrets, draft)? {
             ControlFlow::Continue((extended, archive)) => {
                 draft = extended;
                 archives.push(archive);
@@ -83,12 +104,12 @@ pub(crate) fn run(args: &RulesInit) -> Result<Exit, CliError> {
 /// Breaks with an exit code if the archive is not known to be good.
 fn read(
     path: &ArchivePath,
+    count: ArchiveCount,
     args: &RulesInit,
     options: &ReadOptions,
     secrets: &mut Secrets,
     draft: Draft,
 ) -> Result<ControlFlow<Exit, (Draft, DraftInfo)>, CliError> {
-    let count = if args.from.len() > 1 { ArchiveCount::Several } else { ArchiveCount::One };
     let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
     let archive = inspect::with_signatures(path, &options);
     let _bar = Bar::start(args.reading.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
@@ -212,8 +233,8 @@ fn file_name(args: &RulesInit, from: &ArchivePath) -> Option<String> {
 }
 
 /// Chooses the ID, title and product of the draft, from the options or else from the file name.
-fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
-    let names: Vec<String> = args.from.iter().filter_map(|from| file_name(args, from)).collect();
+fn draft_info(args: &RulesInit, paths: &[ArchivePath]) -> Result<DraftInfo, CliError> {
+    let names: Vec<String> = paths.iter().filter_map(|from| file_name(args, from)).collect();
     let first_name = names.first().cloned().unwrap_or_default();
     let id = match &args.id {
         Some(id) => {
@@ -234,11 +255,12 @@ fn draft_info(args: &RulesInit) -> Result<DraftInfo, CliError> {
     let shown =
         if first_name.is_empty() { "standard input".to_owned() } else { escaped(first_name.as_bytes()).to_string() };
     let title = args.title.clone().unwrap_or_else(|| format!("backups like {shown}"));
-    let source = match args.from.len() {
+    let source = match paths.len() {
         1 => shown,
-        count => format!("{count} archives, the first of which is {shown}"),
+        count => format!("{count} archives, starting with {shown}"),
     };
-    Ok(DraftInfo { id, title, product, source, ..DraftInfo::default() })
+    let mode = if args.strict { DraftMode::Strict } else { DraftMode::Tolerant };
+    Ok(DraftInfo { mode, id, title, product, source, ..DraftInfo::default() })
 }
 
 /// Validates the value of `--id`.

@@ -2,6 +2,7 @@
 
 mod cases;
 mod init;
+mod sources;
 
 use std::io::{self, Write};
 use std::path::PathBuf;
