@@ -71,7 +71,7 @@ impl RuleEvaluator {
         if let Some(complete) = self.by_content.complete()
             && !has_product_rules
         {
-            let message = format!("{complete} complete; other content is not judged");
+            let message = format!("{complete} complete; other content was not checked");
             findings.add(Finding::new(&code::RULES_CONTENT, archive.clone(), message));
         }
 
@@ -260,7 +260,7 @@ impl ActiveSet {
     fn summary(&self, code: &'static Code, error: &Finding, archive: &Location) -> Finding {
         let root = &self.applied.path;
         let place = if root.is_empty() { "this archive".into() } else { escaped_short(root) };
-        let message = format!("{} recognises {place}, too, and finds: {}", self.set.id, error.message);
+        let message = format!("the rule set {} also recognises {place} and reports: {}", self.set.id, error.message);
         Finding { root: self.set.root.as_ref().map(|_| root.clone()), ..Finding::new(code, archive.clone(), message) }
     }
 }

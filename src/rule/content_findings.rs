@@ -60,7 +60,7 @@ pub(crate) fn content_findings(
         }
     }
     if omitted > 0 {
-        let message = format!("{omitted} more members have the same kinds of findings about their content");
+        let message = format!("{omitted} more members have similar findings about their content");
         findings.push(Finding::new(&code::LIMIT_FINDINGS, Location { depth, ..Location::whole() }, message));
     }
     findings

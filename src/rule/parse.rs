@@ -31,7 +31,7 @@ pub fn parse_rules_with(
     let length = to_u64(text.len());
     if length > limits.rule_file_bytes {
         let max = limits.rule_file_bytes;
-        let message = format!("the file has {length} bytes, at most {max} allowed (--limit rule-file-bytes=N)");
+        let message = format!("the file has {length} bytes, but the limit is {max}; raise `--limit rule-file-bytes`");
         problems.syntax(0..0, message);
         return Err(problems.into_errors(name, text));
     }

@@ -148,7 +148,7 @@ impl Checker<'_> {
             return;
         };
         if limit.value <= 0.0 || limit.value > 1.0 {
-            let message = "the ratio must be above 0 and at most 1; 0.5 is half the previous size";
+            let message = "the ratio must be above 0 and at most 1; for example, 0.5 means half the previous size";
             self.problems.invalid(&limit.span, message);
         }
         self.set.archive.min_size_ratio = Some((limit.value, overrides));

@@ -44,7 +44,7 @@ impl Checker<'_> {
             (None, None, Some(fact)) => {
                 let entries = entries.unwrap_or_default();
                 if entries.is_empty() {
-                    let message = "a captured fact needs `entry`, the rules whose probes report it";
+                    let message = "a captured fact needs `entry`, which names the rules whose probes report the fact";
                     self.problems.missing(table.span(), message);
                 }
                 Some(self.fact_capture(fact, entries, name))

@@ -103,7 +103,7 @@ impl Checker<'_> {
         let warnings = self.warnings;
         unused::add_warnings(&self.set, &self.probe_spans, &self.removed_kinds, &warnings);
         for id in dependent {
-            warnings.invalid(&self.extends, format!("`without` also removes `{id}`, which needs what it removes"));
+            warnings.invalid(&self.extends, format!("`without` also removes `{id}`, which depends on a removed rule"));
         }
         let (warnings, _) = warnings.into_list(self.file_text);
         Some(RuleSetContent { file_name: name.to_owned(), text: self.file_text.to_owned(), warnings, ..self.set })

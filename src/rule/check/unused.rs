@@ -126,7 +126,7 @@ fn consumers(set: &RuleSetContent) -> [Consumer; 6] {
             named_in: ConsumingKey::Any,
             probes: logs,
             settings: &[],
-            message: "no [[raft]] checks the files of the Raft log together:",
+            message: "no [[raft]] checks the Raft files of",
             help: "name these rules in a [[raft]]",
         },
         Consumer {

@@ -103,7 +103,7 @@ impl Checker<'_> {
         table.finish();
         match &max {
             Some(Spanned { value: 0, span }) if quantity == Quantity::Count => {
-                self.problems.invalid_with_help(span, "`max = 0` allows no entry", "use [[forbidden]] instead");
+                self.problems.invalid_with_help(span, "`max = 0` allows no members", "use [[forbidden]] instead");
             }
             // No member can satisfy these bounds, but the rule still passes if its member is optional and absent. Rule
             // files with this mistake may therefore be in use. They must keep loading, so this is only a warning.

@@ -98,7 +98,7 @@ impl ExtractionCheck {
         } else if destination.is_endless {
             self.report_endless(entry, "written through");
         } else if written.has_link && !self.has_linked_directory(path, written) {
-            let message = || "written through a symbolic link to a directory that no earlier member makes".to_owned();
+            let message = || "written through a symbolic link to a directory that no earlier member creates".to_owned();
             self.findings.add(FindingTopic::Other, &code::ENTRY_THROUGH_LINK, Severity::Error, entry, message);
         } else {
             let place = match destination.inside.first() {

@@ -90,7 +90,10 @@ impl ExtractionCheck {
         if is_missing {
             self.add_unresolved(entry, target);
         } else if kinds.iter().any(|kind| kind.is_directory()) {
-            let message = format!("hard link to {}, a directory, which no system allows", escaped_short(entry.link));
+            let message = format!(
+                "hard link to the directory {}; hard links to directories cannot be extracted",
+                escaped_short(entry.link)
+            );
             self.report(FindingTopic::Other, &code::ENTRY_HARDLINK, entry, &message);
         }
     }
@@ -132,8 +135,12 @@ impl ExtractionCheck {
         if leads_outside {
             self.report_outside(entry, "hard link to a symbolic link that leads outside the extraction directory");
         } else {
-            let message =
-                || format!("hard link to {}, a symbolic link; some systems use its target", escaped_short(entry.link));
+            let message = || {
+                format!(
+                    "hard link to the symbolic link {}; some systems link to that link's target instead",
+                    escaped_short(entry.link)
+                )
+            };
             self.findings.add(FindingTopic::Other, &code::ENTRY_HARDLINK, Severity::Warning, entry, message);
         }
     }

@@ -94,8 +94,10 @@ impl MemberChecks {
     /// Adds one finding for each property that any member has.
     pub(super) fn finish(self, findings: &mut FindingCollector) {
         let (warning, info) = (Severity::Warning, Severity::Info);
-        let (singular, plural) =
-            ("absolute path, extracted without its first slash", "absolute paths, extracted without their first slash");
+        let (singular, plural) = (
+            "absolute path, extracted without its leading slash",
+            "absolute paths, extracted without their leading slash",
+        );
         if let Some(finding) = self.absolute.into_finding(&code::ENTRY_UNSAFE_PATH, warning, singular, plural) {
             findings.add_finding(FindingTopic::AbsolutePath, finding);
         }

@@ -204,8 +204,8 @@ impl ExtractionCheck {
                 FindingTopic::Other,
                 self.endless_links,
                 &code::ENTRY_LINK_LOOP,
-                "symbolic link is part of a loop or of too long a chain",
-                "symbolic links are part of a loop or of too long a chain",
+                "symbolic link is part of a loop or an overlong chain",
+                "symbolic links are part of a loop or an overlong chain",
             ),
             (
                 FindingTopic::Other,
@@ -230,7 +230,7 @@ impl ExtractionCheck {
 
         if paths.untracked > 0 {
             let message = format!(
-                "only {} paths were checked for duplicates, {} were not; raise --limit unique-paths",
+                "{} paths were checked for duplicates, but {} were not; raise `--limit unique-paths`",
                 paths.len(),
                 paths.untracked
             );
@@ -239,7 +239,7 @@ impl ExtractionCheck {
         }
         if symlinks.untracked > 0 {
             let message = format!(
-                "{} symbolic links were not tracked; members may be written through them; raise --limit symlink-bytes",
+                "{} symbolic links were not tracked, so members may be written through them; raise `--limit symlink-bytes`",
                 symlinks.untracked
             );
             findings.add_finding(FindingTopic::Other, Finding::new(&code::LIMIT_REACHED, Location::whole(), message));
@@ -266,7 +266,8 @@ impl ExtractionCheck {
 
     /// Reports a member whose destination cannot be resolved. `subject` is the start of the message.
     fn report_endless(&mut self, entry: &Entry<'_>, subject: &str) {
-        let message = || format!("{subject} a loop or too long a chain of symbolic links; raise --limit symlink-steps");
+        let message =
+            || format!("{subject} a loop or an overlong chain of symbolic links; raise `--limit symlink-steps`");
         self.findings.add(FindingTopic::Destination, &code::ENTRY_LINK_LOOP, Severity::Error, entry, message);
     }
 

@@ -26,10 +26,10 @@ pub(super) fn unsafe_reason(path: &[u8]) -> Option<&'static str> {
         return Some("`..` leads outside the extraction directory");
     }
     if path.contains(&0) {
-        return Some("path contains a NUL; some readers end it there");
+        return Some("path contains a NUL byte, at which some programs truncate it");
     }
     if path.contains(&b'\\') {
-        return Some("path contains a backslash, a separator on some systems");
+        return Some("path contains a backslash, which is a separator on some systems");
     }
     has_drive_letter(path).then_some("path starts with a drive letter, and is absolute on some systems")
 }

@@ -20,13 +20,29 @@ use crate::cli::args::{files, options, values};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Test your own rule file against the cases in cases.toml
+  veritar rules test --rules shop.toml cases.toml
+
+  # Test the built-in rule sets
+  veritar rules test cases.toml
+
+Exit codes: 0 if every case has the expected result, 1 if any does not, and 4
+if an archive cannot be read.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct RulesTest {
-    /// Rule set to test, by ID or file (repeatable); `auto` detects the product [default: auto]
+    /// Rule set to test (repeatable) [default: auto]
+    ///
+    /// Give the ID of a built-in rule set, or a rule file. `auto` detects the product.
     #[arg(long, value_name = "ID|FILE")]
     pub(crate) rules: Vec<String>,
-    /// Files with test cases: `[[case]]` with archive, verdict and, optionally, codes, at, passphrase-file,
-    /// unlock-key-file
+    /// TOML files with test cases
+    ///
+    /// Each `[[case]]` table names an `archive` and its expected `verdict`. The optional keys are `codes` (the expected
+    /// errors and warnings), `at` (the time of the check), `passphrase-file` and `unlock-key-file`.
     #[arg(required = true, value_name = "CASES")]
     pub(crate) cases: Vec<PathBuf>,
 }
@@ -175,7 +191,7 @@ fn case(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> Op
     let at = at.and_then(|at| {
         let time = values::day(&at.value);
         if time.is_err() {
-            problems.invalid(&at.span, "`at` must be a day or a time, as in 2026-03-01 or 2026-03-01T08:00:00Z");
+            problems.invalid(&at.span, "`at` must be a date or a time, such as 2026-03-01 or 2026-03-01T08:00:00Z");
         }
         time.ok()
     });

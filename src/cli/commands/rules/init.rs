@@ -206,20 +206,22 @@ fn has_checks(id: &str) -> bool {
 fn report_refusal(exit: Exit) -> Exit {
     // The command has not done its job, so it must not pass even if no error was found.
     let exit = if exit == Exit::Pass { Exit::Inconclusive } else { exit };
-    output::print_error("no rules are drafted: an archive is not known to be good");
+    output::print_error("no rules were drafted, because an archive failed its checks or could not be fully checked");
     exit
 }
 
 /// Reports why no rules could be drafted from a good archive.
 fn report_draft_error(error: &DraftError) -> Exit {
     let error = match error {
-        DraftError::Empty => "the archive has no member".to_owned(),
+        DraftError::Empty => "the archive has no members".to_owned(),
         DraftError::TooLarge(limit) => {
-            format!("the members need more than {limit} bytes to be remembered (--limit draft-bytes=N)")
+            format!("the list of members needs more than {limit} bytes of memory; raise `--limit draft-bytes`")
         }
-        DraftError::Invalid(errors) => format!("by a mistake of the program, {errors}"),
+        DraftError::Invalid(errors) => {
+            format!("the draft is invalid, which is a bug in veritar; please report it\n{errors}")
+        }
     };
-    output::print_error(&format!("no rules are drafted: {error}"));
+    output::print_error(&format!("no rules were drafted, because {error}"));
     Exit::Inconclusive
 }
 
@@ -245,7 +247,7 @@ fn draft_info(args: &RulesInit, paths: &[ArchivePath]) -> Result<DraftInfo, CliE
     };
     for (option, given) in [("--title", &args.title), ("--product", &args.product)] {
         if given.as_ref().is_some_and(|text| text.trim().is_empty()) {
-            return Err(CliError::Usage(format!("{option} is empty")));
+            return Err(CliError::Usage(format!("{option} must not be empty")));
         }
     }
     let first_word: String = id.chars().take_while(char::is_ascii_alphabetic).collect();
@@ -269,7 +271,7 @@ fn check_id(id: &str) -> Result<(), CliError> {
     let has_valid_start = id.bytes().next().is_some_and(|byte| byte.is_ascii_alphanumeric());
     if !has_valid_start || id.len() > ID_BYTES || !id.bytes().all(is_allowed) {
         return Err(CliError::Usage(format!(
-            "--id takes up to {ID_BYTES} lower-case letters, digits, `-` and `.`, not {id:?}"
+            "invalid --id {id:?}; use up to {ID_BYTES} lower-case letters, digits, `-` and `.`"
         )));
     }
     Ok(())

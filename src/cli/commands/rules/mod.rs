@@ -17,7 +17,46 @@ use crate::cli::terminal::output;
 use cases::RulesTest;
 use init::RulesInit;
 
+const EXAMPLES: &str = "\
+Examples:
+  # Draft a rule file from a good backup
+  veritar rules init --from shop.tar.gz > shop.toml
+
+  # Check the rule file after editing it
+  veritar rules check shop.toml
+
+  # List the built-in rule sets
+  veritar rules list";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  # List all built-in rule sets
+  veritar rules list
+
+  # List those for PostgreSQL
+  veritar rules list | grep postgres";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  # Show the rules for GitLab backups
+  veritar rules show gitlab
+
+  # Start your own rule file from the template
+  veritar rules show template > shop.toml";
+
+const CHECK_EXAMPLES: &str = "\
+Examples:
+  # Check one rule file
+  veritar rules check shop.toml
+
+  # Check all rule files in a directory
+  veritar rules check rules/*.toml
+
+Exit codes: 0 if every file is valid, even with warnings, and 2 if any file is
+invalid.";
+
 #[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct Rules {
     #[command(subcommand)]
     pub(crate) command: RulesCommand,
@@ -26,21 +65,29 @@ pub(crate) struct Rules {
 #[derive(Debug, Subcommand)]
 pub(crate) enum RulesCommand {
     /// List the built-in rule sets
+    #[command(after_help = LIST_EXAMPLES)]
     List,
-    /// Print a rule set, as a start for your own; `template` has every key
+    /// Print a built-in rule set or the template
+    #[command(after_help = SHOW_EXAMPLES)]
     Show {
-        /// ID of the rule set
+        /// ID of a rule set, or `template` to see every key
         id: String,
     },
-    /// Check rule files, and report all problems with line and column
+    /// Check rule files for mistakes
+    ///
+    /// Every problem is reported with its line and column.
+    #[command(after_help = CHECK_EXAMPLES)]
     Check {
-        /// Rule files
+        /// Rule files to check
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Test rule sets with archives whose verdict is known
+    /// Test rule sets against archives with known verdicts
     Test(RulesTest),
-    /// Write a rule file for archives like good ones
+    /// Draft a rule file from good backups
+    ///
+    /// The draft is written to standard output. It requires the databases, configuration files and top-level
+    /// directories of the backups, and lets uploads, logs and caches change. A damaged backup is refused.
     Init(Box<RulesInit>),
 }
 
