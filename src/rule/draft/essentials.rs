@@ -3,8 +3,8 @@
 //! The *top* of a backup is the deepest directory that contains all of its members, such as `backup-2026-03-01` or
 //! `var/www/shop`. The draft requires:
 //!
-//! - databases, dumps, configuration files and inner archives, unless they are in a directory such as `uploads`, `cache`
-//!   or `vendor`, where files come and go;
+//! - databases, dumps, configuration files and inner archives, unless they are in a directory such as `uploads`,
+//!   `cache` or `vendor`, where files come and go;
 //! - the other files at the top, unless there are many;
 //! - each directory at the top, and each directory with uploads;
 //! - with several archives, the files of a small directory that all archives have.
@@ -246,8 +246,10 @@ struct DirectoryState {
 }
 
 impl DirectoryState {
-    fn requirement(&self) -> Option<Requirement> {
-        let may_become_empty = matches!(self.kind, Some(ChangingDirectory::Scratch | ChangingDirectory::Logs));
+    /// `is_whole_backup` says that these logs are the purpose of the backup, so they must not be empty.
+    fn requirement(&self, is_whole_backup: bool) -> Option<Requirement> {
+        let may_become_empty =
+            !is_whole_backup && matches!(self.kind, Some(ChangingDirectory::Scratch | ChangingDirectory::Logs));
         if self.is_member && (may_become_empty || !self.has_content) {
             Some(Requirement::Directory)
         } else if self.kind == Some(ChangingDirectory::Scratch) {
@@ -279,8 +281,9 @@ fn required_directories(located: &[Located<'_>]) -> BTreeMap<Requirement, Vec<Dr
     }
 
     let mut required: BTreeMap<Requirement, Vec<DraftMember>> = BTreeMap::new();
+    let is_whole_backup = located.iter().all(|item| item.changing.is_some());
     for ((archive, path), state) in directories {
-        if let Some(requirement) = state.requirement() {
+        if let Some(requirement) = state.requirement(is_whole_backup && state.kind == Some(ChangingDirectory::Logs)) {
             let directory =
                 DraftMember { archive, path: path.into(), kind: EntryKind::Directory, size: 0, mode: 0, probe: None };
             required.entry(requirement).or_default().push(directory);

@@ -9,8 +9,8 @@ const LOG_DIRECTORIES: &str = "log logs";
 /// Directories with the files that users add and delete.
 const UPLOAD_DIRECTORIES: &str = "upload uploads media attachments avatars documents photos pictures";
 /// Directories whose files are replaced by updates, or which belong to other software.
-const MANAGED_DIRECTORIES: &str = "node_modules vendor venv .venv site-packages .git plugins themes migrations migrate \
-    assets static dist locale locales test tests fixtures examples repositories";
+const MANAGED_DIRECTORIES: &str = "node_modules vendor venv .venv site-packages dist-packages .git plugins themes \
+    migrations migrate assets static dist locale locales test tests fixtures examples repositories";
 
 const CONFIGURATION_DIRECTORIES: &str = "etc conf config configs configuration settings secrets";
 const DATABASE_DIRECTORIES: &str = "db database databases dump dumps sql";
@@ -20,6 +20,10 @@ const DATABASE_EXTENSIONS: &str = "sql dump dmp pgdump sqlite sqlite3 db rdb bso
 const ARCHIVE_EXTENSIONS: &str = "tar tgz zip";
 const CONFIGURATION_EXTENSIONS: &str = "conf cfg cnf ini env toml yml yaml properties key pem crt";
 const CONFIGURATION_WORDS: &str = "config configuration settings localsettings secret secrets credentials env";
+/// A file with one of these extensions is configuration only if its name says so, as in `wp-config.php`.
+const GENERAL_EXTENSIONS: &str = "json xml php py js rb txt config";
+/// These files are not configuration, even in a directory called `config`.
+const SOURCE_EXTENSIONS: &str = "c h cpp cs go rs java class py pyc ts md html css";
 const TEMPORARY_EXTENSIONS: &str = "log pid lock sock tmp temp swp old orig part cache out ds_store";
 const DOCUMENT_EXTENSIONS: &str = "jpg jpeg png gif webp svg heic pdf doc docx xls xlsx odt ods mp3 mp4 mov eml";
 
@@ -93,15 +97,18 @@ pub(super) fn file_role(directory: &[u8], name: &[u8]) -> FileRole {
     let is_temporary =
         is_by_product || is_copy || name == "thumbs.db" || name == "lock" || has_extension(TEMPORARY_EXTENSIONS);
 
+    let may_be_configuration = !name.contains('.') || name.starts_with(".env") || has_extension(GENERAL_EXTENSIONS);
+    let is_named_configuration = may_be_configuration && has_word(CONFIGURATION_WORDS);
+
     if is_temporary || has_extension(DOCUMENT_EXTENSIONS) {
         FileRole::Changing
     } else if has_extension(DATABASE_EXTENSIONS) {
         FileRole::Database
-    } else if has_extension(CONFIGURATION_EXTENSIONS) || has_word(CONFIGURATION_WORDS) {
+    } else if has_extension(CONFIGURATION_EXTENSIONS) || is_named_configuration {
         FileRole::Configuration
     } else if is_one_of(&directory, DATABASE_DIRECTORIES) && is_dump_like(&name, extension) {
         FileRole::Database
-    } else if is_one_of(&directory, CONFIGURATION_DIRECTORIES) {
+    } else if is_one_of(&directory, CONFIGURATION_DIRECTORIES) && !has_extension(SOURCE_EXTENSIONS) {
         FileRole::Configuration
     } else if has_extension(ARCHIVE_EXTENSIONS) {
         FileRole::Archive

@@ -56,6 +56,7 @@ fn shop(day: usize) -> Files {
     let files = [
         fixed(&[(&dump, 90_000 - day * 4000), (".env", 80 + day), ("config/database.yml", 200)]),
         changing("uploads/*.yml", day, 8),
+        changing("src/config/*.rs", day, 2),
         changing("logs/*.log", day, 3),
         changing("cache/*.db", day, 40 * (day % 2) + 1),
         changing("*.pid", day, 1),
@@ -172,8 +173,9 @@ fn from_accepts_several_files_and_directories() {
 fn check(lines: &str) -> (i32, String) {
     let directory = scratch();
     let path = directory.path().join("own.toml");
-    let start = "schema = 1\nid = 'own'\ntitle = 'own'\nproduct = 'own'\n[[capture]]\nid = 'v'\npath = '(?<version>.)'\n\
-                 why = 'x'\n[[entry]]\nid = 'a'\npath = 'a'\nwhy = 'x'\n";
+    let start = "schema = 1\nid = 'own'\ntitle = 'own'\nproduct = 'own'\n\
+                 [[capture]]\nid = 'v'\npath = '(?<version>.)'\nwhy = 'x'\n\
+                 [[entry]]\nid = 'a'\npath = 'a'\nwhy = 'x'\n";
     fs::write(&path, format!("{start}{lines}\n")).unwrap();
     let (code, _, error) = run(&["rules", "check", path.to_str().unwrap()]);
     (code, error)
