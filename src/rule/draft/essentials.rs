@@ -62,7 +62,14 @@ pub(super) fn rules(members: &[DraftMember], archives: usize) -> Vec<DraftRule> 
     }
 
     let mut rules = super::rules(members, archives, requirements.keys().cloned().collect());
-    rules.retain(|rule| !rule.counts.contains(&0));
+    // If ordinary files came or went in a directory, the others in it are not required either.
+    let is_ordinary = |rule: &DraftRule| requirements.get(&rule.pattern) == Some(&Requirement::File);
+    let is_sometimes_absent = |rule: &DraftRule| rule.counts.contains(&0);
+    let directory = |rule: &DraftRule| veritar_core::parent_path(rule.pattern.as_bytes()).to_vec();
+    let varying: HashSet<Vec<u8>> =
+        rules.iter().filter(|rule| is_ordinary(rule) && is_sometimes_absent(rule)).map(directory).collect();
+    rules.retain(|rule| !is_sometimes_absent(rule));
+    rules.retain(|rule| !is_ordinary(rule) || !varying.contains(&directory(rule)));
     if rules.is_empty() {
         rules = super::rules(members, archives, BTreeSet::from(["**".to_owned()]));
     }
