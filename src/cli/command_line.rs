@@ -69,6 +69,7 @@ pub(super) enum Command {
     /// Find which archives contain a file, and when it changed
     ///
     /// Archives are sorted by the date in their names. If a name has no date, the time of the newest member is used.
+    /// Saved listings can be searched in place of the archives.
     Find(find::FindArgs),
     /// List, write and test rules that say what a backup must contain
     Rules(rules::Rules),

@@ -116,7 +116,12 @@ impl<'t> TableReader<'t> {
     }
 
     pub(crate) fn boolean(&mut self, key: &'static str) -> Option<bool> {
-        self.read(key, "true or false", |value| value.as_bool()).map(|value| value.value)
+        self.located_boolean(key).map(|value| value.value)
+    }
+
+    /// Reads an optional `true` or `false`, with its place in the file.
+    pub fn located_boolean(&mut self, key: &'static str) -> Option<Spanned<bool>> {
+        self.read(key, "true or false", |value| value.as_bool())
     }
 
     /// Reads an optional string or list of strings.

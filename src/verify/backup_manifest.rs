@@ -158,9 +158,7 @@ const DIFFERENCES: [&Code; 3] = [&code::CHECKSUM_MISMATCH, &code::CHECKSUM_MISSI
 pub(crate) fn manifest_comparison(name: String, usage: ManifestUse, findings: &[Finding]) -> Comparison {
     let (agrees, meaning) = match usage {
         ManifestUse::NoRuleSet => (None, "no rule set for PostgreSQL was selected"),
-        ManifestUse::ArchiveIncomplete => {
-            (None, "the archive was not read to its end")
-        }
+        ManifestUse::ArchiveIncomplete => (None, "the archive was not read to its end"),
         ManifestUse::Compared if findings.iter().any(shows_difference) => (Some(false), "the members differ"),
         ManifestUse::Compared if findings.iter().any(shows_partial_comparison) => {
             (None, "not all members were compared with checksums, so they may be damaged")

@@ -51,7 +51,7 @@ pub(crate) struct Audit {
     /// all other backups, use `veritar verify DIRECTORY --max-age`, which reads each archive. `veritar status
     /// --max-age` is the quickest check, because it relies on the receipts of `veritar backup` instead of reading the
     /// archives.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Maximum time between the backups of the parts
     ///

@@ -43,7 +43,7 @@ pub(crate) struct StatusArgs {
     /// Use `status` to monitor backups that `veritar backup` writes. It reads only receipts, so it is fast and needs no
     /// passphrase, but it cannot see damage inside an archive. Use `veritar verify --max-age` to read the archives too,
     /// or if another program wrote them. Use `veritar audit --max-age` to check that a Docker cluster can be restored.
-    #[arg(long, value_name = "AGE", value_parser = values::duration)]
+    #[arg(long, value_name = "DURATION", value_parser = values::duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     max_age: Option<Duration>,
     /// Require a product, a series or N series
     ///
