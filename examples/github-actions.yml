@@ -1,11 +1,12 @@
-# .github/workflows/backups.yml. The secret BACKUP_PASSPHRASE is in the settings of the repository.
+# Save this file as .github/workflows/backups.yml.
+# Store the passphrase in a repository secret named BACKUP_PASSPHRASE.
 name: Backups
 on:
   schedule:
     - cron: "17 6 * * *"
   workflow_dispatch:
 permissions:
-  # Private repositories need it to show the findings.
+  # A private repository needs `actions: read` to upload the findings.
   actions: read
   contents: read
   security-events: write

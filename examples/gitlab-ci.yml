@@ -1,4 +1,5 @@
-# .gitlab-ci.yml. BACKUP_PASSPHRASE is a CI/CD variable of the type File, and protected. Add a schedule under Build > Pipeline schedules.
+# Save this file as .gitlab-ci.yml, and add a schedule under Build > Pipeline schedules.
+# Store the passphrase in a protected CI/CD variable of the type File, named BACKUP_PASSPHRASE.
 verify-backups:
   tags: [backups]
   rules:

@@ -1,4 +1,5 @@
-# First: kubectl create secret generic backup-passphrase --from-file=passphrase
+# Before you apply this file, store the passphrase in a secret:
+#   kubectl create secret generic backup-passphrase --from-file=passphrase
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -8,7 +9,7 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      # A second run gives the same verdict.
+      # Do not retry, because a second run would give the same verdict.
       backoffLimit: 0
       template:
         spec:
@@ -17,13 +18,13 @@ spec:
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532
-            # Gives this user access to the files below.
+            # This group gives the user access to the mounted volumes.
             fsGroup: 65532
             seccompProfile:
               type: RuntimeDefault
           containers:
             - name: veritar
-              # Build it from packaging/container, and push it to your registry.
+              # Build the image from packaging/container, and push it to your registry.
               image: registry.example.com/veritar:0.1.0
               args: [verify, /backups, --passphrase-file, /run/secrets/veritar/passphrase]
               resources:
