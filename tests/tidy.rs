@@ -327,7 +327,7 @@ fn every_probe_has_a_test_module() {
 
 #[test]
 fn every_rule_file_is_described() {
-    let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/rules.md")).unwrap();
+    let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/built-in-rules.md")).unwrap();
     let missing: Vec<_> = BUILT_IN_FILES.iter().map(|(name, _)| name).filter(|name| !page.contains(**name)).collect();
-    assert!(missing.is_empty(), "docs/rules.md does not describe {missing:?}");
+    assert!(missing.is_empty(), "docs/built-in-rules.md does not describe {missing:?}");
 }

@@ -1,4 +1,4 @@
-//! What `veritar backup swarm` leaves behind if the target is full or read-only, as `docs/backup.md` says. Each run has
+//! What `veritar backup swarm` leaves behind if the target is full or read-only, as `docs/backup-reference.md` says. Each run has
 //! its own mount namespace, so these tests need root.
 
 use std::process::{Command, Output};

@@ -225,7 +225,7 @@ fn commands_print_what_the_pages_show() {
     }
     let mut problems = String::new();
     let mut compared = 0;
-    // `VERITAR_PAGE=docs/rules.md` selects one page.
+    // `VERITAR_PAGE=docs/repair.md` selects one page.
     let selected = std::env::var("VERITAR_PAGE").ok();
     for page in pages() {
         let name = page.strip_prefix(root()).unwrap().display().to_string();
