@@ -77,6 +77,8 @@ impl RuleEvaluator {
 
         let mut evaluation = Evaluation { newest_member: self.newest_member, ..Evaluation::default() };
         conclusion.add_sets_in_use(&in_use, is_only_match, &mut evaluation, &mut findings);
+        // This must precede the checks of secondary rule sets and copies, whose findings are not all reported.
+        evaluation.has_compared_sidecar_list = conclusion.roots.iter().flatten().any(Roots::has_compared_sidecar_list);
 
         // The content check needs the index and root of every rule set that applies, including secondary ones.
         let mut applied: Vec<(usize, RootId)> =

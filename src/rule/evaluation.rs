@@ -57,6 +57,8 @@ pub struct Evaluation {
     pub content_findings: Vec<Finding>,
     /// The number of members whose content was checked only by the probes of the applied rule sets.
     pub probed_members: u64,
+    /// Whether an applied rule set has compared the members with a checksum list from a sidecar file.
+    pub has_compared_sidecar_list: bool,
     /// Which data of the product the archive contains.
     pub coverage: Vec<Coverage>,
     /// The modification time of the newest member, in seconds since 1970.

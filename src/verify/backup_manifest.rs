@@ -147,6 +147,10 @@ pub(crate) enum ManifestUse {
     NoRuleSet,
     /// The rules skipped the comparison, because they make it only after the archive was read to its end.
     ArchiveIncomplete,
+    /// The rules compare checksums, but did not use this manifest. For example, the archive holds a dump or the
+    /// directory of a stopped server, or the manifest could not be parsed.
+    Skipped,
+    /// The comparison has reported that it used this manifest.
     Compared,
 }
 
@@ -159,6 +163,7 @@ pub(crate) fn manifest_comparison(name: String, usage: ManifestUse, findings: &[
     let (agrees, meaning) = match usage {
         ManifestUse::NoRuleSet => (None, "no rule set for PostgreSQL was selected"),
         ManifestUse::ArchiveIncomplete => (None, "the archive was not read to its end"),
+        ManifestUse::Skipped => (None, "the archive is not a base backup, or this manifest could not be used"),
         ManifestUse::Compared if findings.iter().any(shows_difference) => (Some(false), "the members differ"),
         ManifestUse::Compared if findings.iter().any(shows_partial_comparison) => {
             (None, "not all members were compared with checksums, so they may be damaged")

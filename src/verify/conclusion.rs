@@ -88,8 +88,10 @@ impl ReadArchive {
         if let Some(manifest_name) = self.manifest {
             let usage = if !facts.is_complete {
                 ManifestUse::ArchiveIncomplete
-            } else if applied.iter().any(|set| set.compares_checksums()) {
+            } else if evaluation.has_compared_sidecar_list {
                 ManifestUse::Compared
+            } else if applied.iter().any(|set| set.compares_checksums()) {
+                ManifestUse::Skipped
             } else {
                 ManifestUse::NoRuleSet
             };

@@ -36,6 +36,16 @@ pub struct ChecksumComparison {
     max_bytes: usize,
 }
 
+/// The result of a [`ChecksumComparison`].
+#[derive(Default)]
+pub struct ChecksumReport {
+    /// The differences, and the reasons why single files could not be compared.
+    pub faults: Vec<ComparedFault>,
+    /// The probe results whose lists were compared with the archive. A list that was skipped causes no faults either,
+    /// so the absence of faults says nothing about any other list.
+    pub compared_lists: Vec<Arc<ProbeResult>>,
+}
+
 impl ChecksumComparison {
     /// Creates a comparison without any lists.
     pub fn new(limits: &Limits) -> Self {
@@ -62,13 +72,13 @@ impl ChecksumComparison {
     }
 
     /// Runs all comparisons. Call it after the archive was read to its end.
-    pub fn finish(&self, archive: &ArchiveFiles) -> Vec<ComparedFault> {
+    pub fn finish(&self, archive: &ArchiveFiles) -> ChecksumReport {
         let mut faults = Faults::default();
         if archive.is_full() || self.held_bytes.saturating_add(archive.members().held_bytes()) > self.max_bytes {
             let message =
                 "checksums not compared because there are too many files; raise --limit checksum-bytes=N".to_owned();
             faults.add(&code::LIMIT_REACHED, None, message);
-            return faults.kept;
+            return ChecksumReport { faults: faults.kept, compared_lists: Vec::new() };
         }
 
         let disk = Disk::new(archive, &self.sources);
@@ -84,6 +94,7 @@ impl ChecksumComparison {
             faults.add(&code::CHECKSUM_MISSING, None, message);
         }
 
+        let mut compared_lists = Vec::new();
         let mut lookups_left = disk.len().saturating_add(1).saturating_mul(LOOKUPS_PER_FILE);
         for source in &self.sources {
             for evidence in &source.result.evidence {
@@ -110,13 +121,14 @@ impl ChecksumComparison {
                 if lookups > lookups_left {
                     let message = "checksums not compared because too many lists cover the same files".to_owned();
                     faults.add_for(source, &code::LIMIT_REACHED, message);
-                    return faults.kept;
+                    return ChecksumReport { faults: faults.kept, compared_lists };
                 }
                 lookups_left = lookups_left.saturating_sub(lookups);
                 comparison.compare();
+                compared_lists.push(Arc::clone(&source.result));
             }
         }
-        faults.kept
+        ChecksumReport { faults: faults.kept, compared_lists }
     }
 }
 

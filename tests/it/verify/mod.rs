@@ -4,6 +4,7 @@ mod budget;
 mod content;
 mod corpus;
 mod data_folders;
+mod evidence;
 mod gallery;
 mod hostile;
 mod library;
