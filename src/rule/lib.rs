@@ -68,6 +68,7 @@ mod condition;
 mod content_findings;
 mod draft;
 mod directory;
+mod dropped_matches;
 mod evaluation;
 mod evaluator;
 mod expression_set;

@@ -4,9 +4,10 @@ use std::fs;
 
 use veritar::Verdict;
 
-use crate::support::members::{put, without};
+use crate::support::launch::run;
+use crate::support::members::{add, put, rename, without};
 use crate::support::{scratch, verify_file};
-use veritar_testkit::products::{Member, databases, pack};
+use veritar_testkit::products::{Member, containers, databases, pack, swarm};
 
 /// Verifies `members` as a `base.tar` next to `manifest`. Returns the verdict, and whether the two agree.
 fn verify_next_to(members: &[Member], manifest: &[u8]) -> (Verdict, Option<bool>) {
@@ -56,4 +57,65 @@ fn below(directory: &str, mut members: Vec<Member>) -> Vec<Member> {
         member.name = format!("{directory}/{}", member.name.trim_start_matches("./"));
     }
     members
+}
+
+/// Verifies `members` with `--limit roots=ROOTS`, in both orders. Returns the exit code.
+fn exit_with_roots(members: &[Member], roots: u32) -> i32 {
+    let directory = scratch();
+    let archive = directory.path().join("backup.tar");
+    let reversed: Vec<Member> = members.iter().rev().cloned().collect();
+    let [forwards, backwards] = [members, &reversed].map(|members| {
+        fs::write(&archive, pack(members)).unwrap();
+        let (exit, out, _) = run(&["verify", archive.to_str().unwrap(), "--limit", &format!("roots={roots}")]);
+        assert_eq!(exit == 3, out.contains("--limit roots"), "{out}");
+        exit
+    });
+    assert_eq!(forwards, backwards);
+    forwards
+}
+
+#[test]
+fn a_dropped_backup_of_another_product_is_reported() {
+    let mut members = swarm::manager();
+    members.extend(below("volumes/a", containers::skopeo_dir()));
+    members.extend(below("volumes/b", containers::skopeo_dir()));
+    assert_eq!(exit_with_roots(&members, 100), 0);
+
+    without(&mut members, "volumes/b/mirror/hello:1/manifest.json");
+    assert_eq!(exit_with_roots(&members, 100), 1);
+    assert_eq!(exit_with_roots(&members, 2), 3);
+}
+
+#[test]
+fn dropped_directories_that_would_not_be_checked_are_not_reported() {
+    // The second archive has its backup in a directory, so that the other members are not nested below it.
+    for mut members in [swarm::manager(), below("docker", swarm::manager())] {
+        for number in 0..4 {
+            // These members match rules, or some patterns of `[detect]`, but no directory has enough of them.
+            add(&mut members, &format!("volumes/sites/{number}/version"), b"1\n");
+            add(&mut members, &format!("volumes/cache/{number}/{}", "a".repeat(64)), b"cached\n");
+            add(&mut members, &format!("volumes/tables/{number}/1.dat"), b"row\n");
+            // Velero's backups count only at the top of an archive.
+            add(&mut members, &format!("volumes/apps/{number}/metadata/version"), b"1\n");
+        }
+        assert_eq!(exit_with_roots(&members, 100), 0);
+        assert_eq!(exit_with_roots(&members, 2), 0);
+    }
+}
+
+#[test]
+fn a_dropped_copy_is_reported_only_if_its_original_goes_unchecked() {
+    let copy_in = |directory: &str| {
+        let mut copy = swarm::manager();
+        rename(&mut copy, "swarm/", &format!("{directory}/swarm.old/"));
+        copy
+    };
+    let mut members = [below("a", swarm::manager()), copy_in("a")].concat();
+    assert_eq!(exit_with_roots(&members, 1), 0);
+
+    members.extend(copy_in("b"));
+    add(&mut members, "b/swarm/", b"");
+    assert_eq!(exit_with_roots(&members, 100), 1);
+    assert_eq!(exit_with_roots(&members, 2), 3);
+    assert_eq!(exit_with_roots(&members, 1), 3);
 }
