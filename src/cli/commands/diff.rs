@@ -188,6 +188,7 @@ impl Side {
     /// Opens `path`, and detects whether it is an archive, a listing or a receipt.
     fn open(path: &ArchivePath, options: &ReadOptions) -> Result<Self, CliError> {
         let source = MemberSource::open(path)?;
+        source.warn_if_signature_is_required(options);
         let content = match source.kind {
             SourceKind::Archive => SideContent::Archive(Box::new(source.into_archive(options))),
             SourceKind::Listing => SideContent::Listing(source.into_listing()),

@@ -10,6 +10,7 @@ use veritar_verify::{Archive, Digests, Error, ListingError, ReadOptions, is_json
 
 use super::inspect;
 use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
 
 /// The number of bytes at the start of a file from which its kind is detected.
 const START_BYTES: u64 = 512;
@@ -55,6 +56,24 @@ impl<'a> MemberSource<'a> {
             SourceKind::Archive
         };
         Ok(Self { kind, path, content: Box::new(Cursor::new(start).chain(file)) })
+    }
+
+    /// Warns that the signature which `--certificate` requires is not checked for this listing or receipt. Call it for
+    /// every file that is not read as an archive.
+    pub(crate) fn warn_if_signature_is_required(&self, options: &ReadOptions) {
+        if options.trust.certificates.is_empty() {
+            return;
+        }
+        let kind = match self.kind {
+            SourceKind::Listing => "listing",
+            SourceKind::Json => "receipt or report",
+            SourceKind::Archive => return,
+        };
+        output::print_warning(&format!(
+            "{} is a saved {kind}, and `--certificate` does not cover it; to check the signature, give the archive \
+             instead",
+            self.path
+        ));
     }
 
     pub(crate) fn into_archive(self, options: &ReadOptions) -> Archive {

@@ -4,6 +4,7 @@ use std::fs;
 
 use veritar::Verdict;
 
+use crate::envelope::openpgp::signatures::{cert, generate, message, public};
 use crate::support::launch::run;
 use crate::support::members::{add, put, rename, without};
 use crate::support::{scratch, verify_file};
@@ -118,4 +119,35 @@ fn a_dropped_copy_is_reported_only_if_its_original_goes_unchecked() {
     assert_eq!(exit_with_roots(&members, 100), 1);
     assert_eq!(exit_with_roots(&members, 2), 3);
     assert_eq!(exit_with_roots(&members, 1), 3);
+}
+
+#[test]
+fn a_certificate_does_not_silently_cover_listings_and_receipts() {
+    let directory = scratch();
+    let write = |name: &str, content: &[u8]| {
+        let path = directory.path().join(name);
+        fs::write(&path, content).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    let alice = generate(cert("Alice"));
+    let certificate = write("alice.pgp", &public(&alice));
+    let tar = pack(&swarm::manager());
+    let unsigned = write("unsigned.tar", &tar);
+    let signed = write("signed.tar.pgp", &message(&tar, &alice, false, |signer| signer));
+    let listing =
+        write("listing.jsonl", run(&["list", &unsigned, "--format", "jsonl", "--hash", "sha256"]).1.as_bytes());
+    let report = write("report.json", run(&["verify", &unsigned, "--format", "json"]).1.as_bytes());
+
+    let count_warnings = |arguments: &[&str]| {
+        let (exit, _, errors) = run(arguments);
+        assert_eq!(exit, 0, "{arguments:?}: {errors}");
+        errors.matches("--certificate").count()
+    };
+    for (file, expected) in [(&signed, 0), (&listing, 1), (&report, 1)] {
+        assert_eq!(count_warnings(&["diff", file, &signed, "--certificate", &certificate]), expected, "{file}");
+        assert_eq!(count_warnings(&["diff", file, &unsigned]), 0, "{file}");
+    }
+    assert_eq!(count_warnings(&["find", "*.wal", &listing, "--certificate", &certificate]), 1);
+    assert_eq!(count_warnings(&["find", "*.wal", &signed, "--certificate", &certificate]), 0);
+    assert_eq!(count_warnings(&["find", "*.wal", &listing]), 0);
 }

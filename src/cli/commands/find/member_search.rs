@@ -67,6 +67,7 @@ impl MemberSearch {
         } else {
             let source = MemberSource::open(path)?;
             if source.kind == SourceKind::Listing {
+                source.warn_if_signature_is_required(&options);
                 return Ok((None, self.in_listing(path, source.into_listing())?));
             }
             source.into_archive(&options)
