@@ -52,9 +52,10 @@ impl Freshness {
     }
 
     /// Adds a finding to `outcome` if the archive is the newest of its series and is too old or has no date.
-    pub fn check(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) {
+    /// Returns its age in seconds if it is the newest and recent enough.
+    pub fn check(&self, path: &ArchivePath, options: &VerifyOptions, outcome: &mut Outcome) -> Option<i64> {
         if self.superseded.contains(path) {
-            return;
+            return None;
         }
         let now = options.read.effective_restore_time().unwrap_or_else(|| Timestamp::now().as_second());
 
@@ -63,13 +64,15 @@ impl Freshness {
         let time = outcome.backup_time().or_else(named).or(outcome.newest_member).or(outcome.modified);
         let age = time.map(|time| now.saturating_sub(time));
         let message = match age {
-            Some(age) if age <= self.max_age => return,
+            Some(age) if age <= self.max_age => return Some(age),
             Some(age) => {
-                format!("the backup is {} old, expected at most {}", human_duration(age), human_duration(self.max_age))
+                let backup = if self.superseded.is_empty() { "the backup" } else { "the newest backup" };
+                format!("{backup} is {} old, expected at most {}", human_duration(age), human_duration(self.max_age))
             }
             None => "the backup has no date, so its age is unknown".to_owned(),
         };
         outcome.add_finding(Finding::new(&code::RULE_TOO_OLD, Location::whole(), message), options);
+        None
     }
 }
 

@@ -1478,7 +1478,7 @@ codes! {
         "veritar can only rehearse products that run without their vendor's container images.",
         "Restore the backup manually in a test environment. `veritar audit` prints the steps.";
     REHEARSE_UNSAFE_MEMBER = "rehearse/unsafe-member", Error, Fail,
-        "an unsafe member was not extracted",
+        "a dangerous member was not extracted",
         "The product never writes links or special files into these directories. Extracting them could change files elsewhere.",
         "Find out who changed the directory or the archive. If the member is a link to a directory, back up that directory instead.";
     REHEARSE_NOT_RESTORED = "rehearse/not-restored", Error, Fail,

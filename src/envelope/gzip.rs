@@ -158,12 +158,12 @@ impl<D: DeflateDecoder> Gzip<D> {
             Inflated::More => {}
             Inflated::End => self.state = State::AwaitingTrailer,
             Inflated::Truncated => {
-                let message = format!("truncated in gzip member {member}, after {length} decompressed bytes");
+                let message = format!("truncated in {}, after {length} decompressed bytes", describe_member(member));
                 context.fail(&code::GZIP_TRUNCATED, offset, message);
             }
             Inflated::Corrupt => {
                 let message =
-                    format!("invalid deflate data in gzip member {member}, after {length} decompressed bytes");
+                    format!("invalid deflate data in {}, after {length} decompressed bytes", describe_member(member));
                 context.fail(&code::GZIP_CORRUPT, offset, message);
             }
         }
@@ -273,6 +273,12 @@ fn read_text_field<'a>(head: &'a [u8], offset: &mut usize) -> Option<&'a [u8]> {
     let length = rest.iter().position(|byte| *byte == 0)?;
     *offset = offset.checked_add(length)?.checked_add(1)?;
     rest.get(..length)
+}
+
+/// Names a gzip member in a message. Most files have only one, and their users would take "member" for a file in the
+/// tar.
+fn describe_member(number: u64) -> String {
+    if number == 1 { "the gzip data".to_owned() } else { format!("gzip member {number}") }
 }
 
 #[cfg(test)]

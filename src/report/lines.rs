@@ -13,7 +13,7 @@ use veritar_verify::document::Overall;
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
 use crate::summary::Summary;
-use crate::terminal::{is_short, unknown_result, write_problems};
+use crate::terminal::{is_short, unknown_result, write_pass_line, write_problems};
 use crate::text::{
     self, count_problems, deciding_finding, lacks_only_rules, location, subject, verdict_reason, write_finding_at,
     write_report,
@@ -38,8 +38,9 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
         let result = if is_short { unknown_result(outcome) } else { count_problems(outcome) };
         return out.headline(&subject, &result);
     }
-    if is_short && report.verdict() != Overall::Pass {
-        return write_problems(out, outcome);
+    if is_short {
+        let is_pass = report.verdict() == Overall::Pass;
+        return if is_pass { write_pass_line(out, outcome) } else { write_problems(out, outcome) };
     }
 
     let warning_count = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).count();

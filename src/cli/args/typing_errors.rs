@@ -12,7 +12,7 @@ const COMMANDS: [(&[&str], &str); 5] = [
     (&["check", "test", "validate", "scan"], "to verify archives, run `veritar verify PATH`"),
     (
         &["extract", "unpack", "untar", "export"],
-        "to write one member, run `veritar cat ARCHIVE MEMBER`; to extract all, run `veritar cat ARCHIVE | tar -x`",
+        "for one file, run `veritar cat ARCHIVE MEMBER > FILE`\n       for a directory, run `veritar cat ARCHIVE | tar -x DIRECTORY`",
     ),
     (&["version"], "run `veritar --version`"),
     (&["ls", "show", "info"], "to list the members, run `veritar list ARCHIVE`"),

@@ -53,10 +53,12 @@ pub(crate) struct Verify {
     /// Fail if the newest backup is older than this
     ///
     /// Give a duration such as 26h or 8d. A number without a unit means days. In a directory, only the newest archive
-    /// of each series must be this recent. Archives form a series if their names differ only in the date.
+    /// of each series must be this recent. Archives form a series if their receipts say so, or else if their names
+    /// differ only in date or version.
     ///
     /// `verify --max-age` reads every archive. To check only the receipts of `veritar backup`, which is faster, use
-    /// `veritar status`. For a Docker cluster, use `veritar audit`.
+    /// `veritar status`. For a Docker cluster, use `veritar audit`. The environment variable VERITAR_MAX_AGE sets
+    /// the option for all three commands.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Show digests, layer details and all findings
@@ -154,6 +156,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let mut unverified_count = found.paths.len();
     // A secret that cannot be fetched does not stop the verification of archives that need none.
     let mut secret_error = None;
+    let mut greatest_accepted_age = None;
     let inside = options::inside(&args.reading);
     let archives = found.paths;
     let secrets = SharedSecrets::new(secrets);
@@ -164,7 +167,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         match verified.outcomes {
             Ok(mut outcomes) => {
                 if let (Some(freshness), Some(outcome)) = (&freshness, outcomes.last_mut()) {
-                    freshness.check(path, &options, outcome);
+                    greatest_accepted_age = greatest_accepted_age.max(freshness.check(path, &options, outcome));
                 }
                 for outcome in outcomes {
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));
@@ -180,6 +183,10 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         }
         if log.is_abandoned() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
+
+    if let Some(age) = greatest_accepted_age.filter(|_| !is_single) {
+        log.confirm_freshness(age);
+    }
 
     // A signal that arrives after the last archive does not change the result.
     let signal = if unverified_count > 0 { signals.and_then(|signals| signals.received()) } else { None };

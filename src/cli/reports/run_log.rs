@@ -15,6 +15,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 use veritar_audit::time_in_name;
+use veritar_core::human_duration;
 use veritar_report::{
     ArchiveReport, Claim, JsonLines, SigningKey, Summary, TextWriter, VerificationRun, archive_record,
     write_archive_lines, write_html, write_json, write_json_pretty, write_step_for_unknown, write_summary_line,
@@ -105,6 +106,19 @@ impl<'a> RunLog<'a> {
             Some(single) => single.push(report),
             None => self.spooled.append_text(|out| write_archive_lines(out, &report, verbose)),
         }
+    }
+
+    /// Tells a user at a terminal that `--max-age` was met. `age` is in seconds.
+    pub(crate) fn confirm_freshness(&mut self, age: i64) {
+        if self.summary.overall() != Overall::Pass || !self.prints_text(Overall::Pass) {
+            return;
+        }
+        self.reports.print(|out| match out.width() {
+            Some(_) => {
+                out.prose("", &format!("Every series has a backup from the last {}.", human_duration(age.max(1))))
+            }
+            None => Ok(()),
+        });
     }
 
     /// Whether a result with this verdict is printed as text on standard output.

@@ -58,7 +58,7 @@ impl Cause {
 /// stream.
 pub fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     if head.is_empty() {
-        return Some(Cause::new(&code::SOURCE_EMPTY, "0 bytes"));
+        return Some(Cause::new(&code::SOURCE_EMPTY, "the file is empty (0 bytes)"));
     }
     if head.iter().all(|byte| *byte == 0) {
         return Some(all_zeros(to_u64(head.len())));

@@ -236,8 +236,7 @@ fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, key_stats: &Se
     };
     let is_locked = key_stats.has_locked && !key_stats.has_unlocked;
     if !packets.skesks.is_empty() || is_locked {
-        let problem =
-            if packets.skesks.is_empty() { "secret key is locked" } else { "message is passphrase-encrypted" };
+        let problem = if packets.skesks.is_empty() { "secret key is locked" } else { "the archive is encrypted" };
         return match passphrases {
             0 => NoKeyReason::PassphraseMissing(format!("{problem}; no passphrase given{recipients}")),
             1 => NoKeyReason::PassphraseWrong(format!("{problem}; wrong passphrase{recipients}")),
@@ -251,9 +250,9 @@ fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, key_stats: &Se
     }
     let SecretKeyStats { files, unreadable_files, keys, .. } = key_stats;
     let mut message = if *files == 0 {
-        "message is encrypted to a public key; no secret key given".to_owned()
+        "the archive is encrypted to a public key; no secret key given".to_owned()
     } else if *keys == 0 {
-        "message is encrypted to a public key; the given files contain no secret key".to_owned()
+        "the archive is encrypted to a public key; the given files contain no secret key".to_owned()
     } else if key_stats.has_recipient {
         "secret key of a recipient does not decrypt the session key".to_owned()
     } else {

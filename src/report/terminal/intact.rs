@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! PASS ucp.tar.gpg: no problems found
-//!   checked      OpenPGP integrity, 27 tar members, content of 23 files
+//!   checked      OpenPGP integrity, 27 tar members, format of 23 files
 //!   rules        ucp-3.2 (UCP / MKE manager backup)
 //!   not checked  whether a restore succeeds
 //! ```
@@ -11,7 +11,7 @@ use std::io;
 
 use anstyle::Style;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
+use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, human_bytes};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Layer, Outcome};
 
@@ -67,6 +67,23 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Res
     write_rows(out, rows, free_lines)
 }
 
+/// Writes the single line for an archive that passes as one of many.
+pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    let mut ids: Vec<&str> = outcome.rules.iter().map(|set| set.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
+    ids.dedup();
+    let mut results = vec![human_bytes(outcome.bytes)];
+    results.push(if ids.is_empty() { "intact".to_owned() } else { format!("passes {}", ids.join(", ")) });
+    match warnings(outcome).len() {
+        0 => {}
+        count => results.push(counted(count, "warning")),
+    }
+    if !outcome.relaxed.is_empty() {
+        results.push("checks relaxed".to_owned());
+    }
+    let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()));
+    out.headline(&subject, &results.join(", "))
+}
+
 /// Returns the text after the verdict on an intact archive that no rules match.
 pub(crate) fn unknown_result(outcome: &Outcome) -> String {
     match warnings(outcome).len() {
@@ -112,7 +129,7 @@ fn checked(outcome: &Outcome) -> Vec<String> {
     }
     checks.extend(outcome.layers.iter().filter_map(|layer| layer_check(layer, outcome)));
     if let Some(counts) = outcome.content_counts().filter(|counts| counts.checked > 0) {
-        checks.push(format!("content of {}", counted(counts.checked, "file")));
+        checks.push(format!("format of {}", counted(counts.checked, "file")));
     }
     checks
 }
@@ -173,9 +190,10 @@ fn not_checked(outcome: &Outcome) -> Vec<String> {
 
 /// Describes the data that this kind of backup never contains.
 fn not_included(outcome: &Outcome) -> Option<Row> {
-    let count = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign).count();
-    let text = format!("{} of data that such backups omit (see --verbose)", counted(count, "kind"));
-    (count > 0).then(|| Row::new("not included", &[text]))
+    let absent = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign);
+    let names: Vec<String> = absent.map(|line| escaped(line.data.as_bytes()).to_string()).collect();
+    // The names can contain commas.
+    (!names.is_empty()).then(|| Row::new("not included", &[names.join("; ")]))
 }
 
 /// A label and its text.

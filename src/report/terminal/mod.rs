@@ -10,7 +10,7 @@ use veritar_verify::{Outcome, Verdict};
 use crate::prose::TextWriter;
 use crate::text::lacks_only_rules;
 
-pub(crate) use intact::unknown_result;
+pub(crate) use intact::{unknown_result, write_pass_line};
 pub(crate) use problems::write_problems;
 
 /// Whether `out` gets the short reports.

@@ -12,7 +12,7 @@ use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
-use veritar_verify::Outcome;
+use veritar_verify::{Outcome, Verdict};
 
 use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
@@ -38,14 +38,18 @@ pub(crate) fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io:
 
     let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()));
     let relaxed = if outcome.relaxed.is_empty() { "" } else { "; settings relaxed the checks" };
-    out.headline(&subject, &format!("{}{relaxed}", counted(problems.len(), severity.as_str())))?;
+    let result = match outcome.verdict {
+        Verdict::Inconclusive => "the check could not be completed".to_owned(),
+        _ => counted(problems.len(), severity.as_str()),
+    };
+    out.headline(&subject, &format!("{result}{relaxed}"))?;
 
     let mut shown = select(&problems);
     shown.extend(outcome.findings.iter().filter(|finding| is_about_repair(finding) && finding.severity < severity));
     let mut explanations = Explanations::default();
     for finding in &shown {
         write_message(out, finding)?;
-        let mut place = location(finding, outcome);
+        let mut place = if has_useful_location(finding) { location(finding, outcome) } else { String::new() };
         if is_cause(finding) {
             add_affected_member(&mut place, finding, &symptoms);
         }
@@ -53,11 +57,30 @@ pub(crate) fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io:
         explanations.write_new(out, finding)?;
     }
 
-    let unrelated = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info && !is_symptom(finding));
-    match unrelated.count().saturating_sub(shown.len()) {
-        0 => Ok(()),
-        more => writeln!(out, "{DIMMED}--verbose shows {}{DIMMED:#}", counted(more, "more finding")),
+    let is_shown = |finding: &Finding| shown.iter().any(|other| std::ptr::eq(*other, finding));
+    let hidden = outcome.findings.iter().filter(|finding| !is_shown(finding) && !is_symptom(finding));
+    write_hidden_counts(out, &hidden.collect::<Vec<_>>())
+}
+
+fn write_hidden_counts(out: &mut dyn TextWriter, hidden: &[&Finding]) -> io::Result<()> {
+    let mut counts = Vec::new();
+    for severity in [Severity::Error, Severity::Warning] {
+        let count = hidden.iter().filter(|finding| finding.severity == severity).count();
+        if count > 0 {
+            counts.push(counted(count, severity.as_str()));
+        }
     }
+    if counts.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "{DIMMED}{} not shown (see --verbose){DIMMED:#}", counts.join(" and "))
+}
+
+/// An offset helps to find damage. It says nothing about a missing passphrase, or about a file that is wrong from its
+/// first byte.
+fn has_useful_location(finding: &Finding) -> bool {
+    let is_damage_inside = finding.code.on_error == OnError::Fail && finding.location.offset != Some(0);
+    finding.location.entry.is_some() || is_damage_inside
 }
 
 /// Selects the problems to show, so that many findings of one kind do not hide the other kinds.
