@@ -77,7 +77,7 @@ fn the_container_alone_is_judged_on_request() {
     let unknown = std::fs::read(at("bad/unknown-layout.tar")).unwrap();
     let (code, out, _) = run(&["verify", &at("bad/unknown-layout.tar")]);
     let first = out.lines().next().unwrap();
-    assert!(code == 3 && first.contains("intact") && first.ends_with("--rules none"), "{out}");
+    assert!(code == 3 && first.contains("intact") && first.contains("--allow-unknown"), "{out}");
     let other = [&unknown[..], &unknown[..]].concat();
     let members = &unknown[..unknown.len() - 1024];
     for (name, bytes, expected) in [
@@ -94,7 +94,7 @@ fn the_container_alone_is_judged_on_request() {
         let path = path.to_str().unwrap();
         let (code, out, error) = run(&["verify", "--rules", "none", path]);
         assert_eq!(code, expected, "{name}: {out}{error}");
-        assert_eq!(out.trim_end().ends_with("archive intact, content not judged"), expected == 0, "{name}: {out}");
+        assert_eq!(out.trim_end().ends_with("completeness not checked"), expected == 0, "{name}: {out}");
         // With `auto`, a damaged archive is never called intact.
         let (code, out, _) = run(&["verify", path]);
         assert!(code != 0 && (expected == 0 || !out.lines().next().unwrap().contains("intact")), "{name}: {out}");
@@ -111,7 +111,7 @@ fn exit_codes_for_secrets() {
     for command in [&["list"][..], &["cat"], &["find", "x"], &["diff", &archive]] {
         let (code, _, error) = run(&[command, &[&archive]].concat());
         assert!(
-            code == 3 && error.contains("no passphrase given; pass it with --passphrase-file"),
+            code == 3 && error.contains("openpgp/passphrase-missing") && error.contains("--passphrase-file"),
             "{command:?}: {error}"
         );
     }
@@ -180,7 +180,7 @@ fn exit_codes_for_input() {
     assert!(out.contains("/nonexistent/archive.tar") && out.contains("ERROR"), "{out}");
     let (code, out, _) = run(&["verify", scratch().path().to_str().unwrap()]);
     assert_eq!(code, 3);
-    assert!(out.contains("no archive in this folder"), "{out}");
+    assert!(out.contains("no archive was found"), "{out}");
     for command in ["list", "cat"] {
         let more = if command == "cat" { &["x"][..] } else { &[] };
         assert_eq!(run(&[&[command, "/nonexistent"][..], more].concat()).0, 4);
@@ -214,16 +214,19 @@ fn exit_codes_for_usage_errors() {
     }
     let folder = scratch();
     let folder = folder.path().to_str().unwrap();
-    for arguments in
-        [&["list", folder][..], &["cat", folder], &["diff", &good, folder], &["rules", "init", "--from", folder]]
-    {
+    for arguments in [&["list", folder][..], &["cat", folder], &["diff", &good, folder]] {
         let (code, _, error) = run(arguments);
         assert!(code == 2 && error.contains("name an archive in it"), "{arguments:?}: {error}");
     }
+    // `rules init` accepts a directory, so an empty one is inconclusive, as for `verify`.
+    let (code, _, error) = run(&["rules", "init", "--from", folder]);
+    assert!(code == 3 && error.contains("no archives"), "{error}");
     let (_, _, error) = run(&["verify", &good, "--limit", "nonsense=1"]);
     assert!(error.contains("extension-bytes"), "the names are not listed: {error}");
     let (_, _, error) = run(&["verify", &good, "--rules", "ucp-9"]);
-    assert!(error.contains("ucp-3.2"), "the rule sets are not listed: {error}");
+    assert!(error.contains("did you mean ucp?"), "{error}");
+    let (_, _, error) = run(&["verify", &good, "--rules", "nothing-like-it"]);
+    assert!(error.contains("veritar rules list"), "{error}");
 }
 
 #[test]

@@ -402,7 +402,7 @@ fn previous_backup_is_an_archive_or_a_json_report() {
     // JSON without a size is refused; a file that only begins like JSON counts as an archive.
     std::fs::write(file("other.json"), "{\"schema\": 1, \"archives\": []}").unwrap();
     let (exit, _, error) = verify(&file("other.json"));
-    assert!(exit == 2 && error.contains("not a report"), "{error}");
+    assert!(exit == 2 && error.contains("not a veritar report"), "{error}");
     std::fs::write(file("brace.tar"), "{".repeat(usize::try_from(bytes * 3).unwrap())).unwrap();
     assert!(verify(&file("brace.tar")).1.contains("rule/shrunk"));
     for wrong in [&file("nothing"), "/dev/null"] {
@@ -438,7 +438,7 @@ fn a_file_in_the_current_directory_decides_nothing() {
     for named in [&["--config", "veritar.toml"][..], &[]] {
         let (exit, out, error) = dirs.run(&[&["verify", &bad], named].concat());
         assert_eq!((exit, &*error), (0, ""), "{out}");
-        assert!(out.contains("relaxed   rules of lax.toml replace the built-in ones"), "{out}");
+        assert!(out.contains("relaxed   the rules in lax.toml replace"), "{out}");
         assert!(out.trim_end().ends_with("settings relaxed the checks"), "{out}");
     }
     let (exit, _, error) = run(&["verify", &bad, "--config", "/nonexistent"]);
@@ -478,11 +478,11 @@ fn every_setting_that_relaxes_checks_is_shown() {
         (&["--limit", "layers=9"], &[], "limit layers set to 9"),
         (&[], &[("VERITAR_LIMIT", "layers=9")], "limit layers set to 9"),
         (&["--allow-unauthenticated"], &[], "without integrity protection accepted"),
-        (&["--at", "2027-01-01"], &[], "judged for a restore at 2027-01-01T00:00:00Z"),
-        (&["--rules", own], &[], "own.toml replace the built-in ones"),
+        (&["--at", "2027-01-01"], &[], "restore at 2027-01-01T00:00:00Z"),
+        (&["--rules", own], &[], "own.toml replace the built-in"),
         (&["--rules", own], &[], "certificate/expired lowered to info by"),
-        (&[], &[("VERITAR_RULES", own)], "own.toml replace the built-in ones"),
-        (&["--rules-path", preferred], &[], "lax.toml replace the built-in ones"),
+        (&[], &[("VERITAR_RULES", own)], "own.toml replace the built-in"),
+        (&["--rules-path", preferred], &[], "lax.toml replace the built-in"),
     ] {
         let shown = relaxed(&plain, options, variables);
         assert!(shown.contains(expected), "{options:?} {variables:?}: {shown}");

@@ -156,7 +156,7 @@ fn metadata_differs_where_bsdtar_says_so() {
 fn differences_are_explained_in_one_line_each() {
     let folder = trees();
     let (old, new) = (path(&folder, "old.tar"), path(&folder, "new.tar.gz"));
-    let (code, out, error) = run(&["diff", "--ignore", "mtime", &old, &new]);
+    let (code, out, error) = run(&["diff", "--ignore-property", "mtime", &old, &new]);
     assert_eq!((code, &*error), (1, ""));
     for line in [
         "changed  etc/app.conf: content, size 6 -> 12",
@@ -184,12 +184,16 @@ fn patterns_and_properties_limit_the_comparison() {
     let (old, new) = (path(&folder, "old.tar"), path(&folder, "new.tar.gz"));
     for (options, code, differing) in [
         (&["--only", "etc", "--content-only"][..], 1, &["etc/app.conf", "etc/link", "etc/same size"][..]),
-        (&["--only", "etc/hosts", "--ignore", "mtime"], 1, &["etc/hosts"]),
-        (&["--only", "etc/hosts", "--ignore", "mtime,mode"], 0, &[]),
-        (&["--only", "etc", "--exclude", "*link", "--exclude", "{app.conf,same*}", "--content-only"], 0, &[]),
+        (&["--only", "etc/hosts", "--ignore-property", "mtime"], 1, &["etc/hosts"]),
+        (&["--only", "etc/hosts", "--ignore-property", "mtime,mode"], 0, &[]),
+        (
+            &["--only", "etc", "--exclude-member", "*link", "--exclude-member", "{app.conf,same*}", "--content-only"],
+            0,
+            &[],
+        ),
         // Without their content, files with the same size and time are the same.
-        (&["--only", "same size", "--ignore", "content,mtime"], 0, &[]),
-        (&["--only", "app.conf", "--ignore", "content,mtime"], 1, &["etc/app.conf"]),
+        (&["--only", "same size", "--ignore-property", "content,mtime"], 0, &[]),
+        (&["--only", "app.conf", "--ignore-property", "content,mtime"], 1, &["etc/app.conf"]),
     ] {
         let arguments = [options, &[&old, &new]].concat();
         assert_eq!(run(&[&["diff"], &*arguments].concat()).0, code, "{options:?}");
@@ -200,7 +204,7 @@ fn patterns_and_properties_limit_the_comparison() {
     // Nothing that was compared is not the same.
     let (code, out, _) = run(&["diff", "--only", "nothing", &old, &old]);
     assert_eq!((code, &*out), (3, "undecided: no members to compare\n"));
-    for options in [&["--only", "["][..], &["--ignore", "size"], &["--exclude", ""]] {
+    for options in [&["--only", "["][..], &["--ignore-property", "size"], &["--exclude-member", ""]] {
         assert_eq!(run(&[&["diff", &old, &new], options].concat()).0, 2, "{options:?}");
     }
 }
@@ -235,7 +239,7 @@ fn listings_stand_for_their_archives() {
     let bare = listed(&folder, "bare.jsonl", &["list", "--format", "jsonl", &old]);
     let (code, out, _) = run(&["diff", &bare, &old]);
     assert!(code == 3 && out.starts_with("undecided: ") && out.contains("--hash sha256"), "{out}");
-    assert_eq!(run(&["diff", "--ignore", "content", &bare, &old]).0, 0);
+    assert_eq!(run(&["diff", "--ignore-property", "content", &bare, &old]).0, 0);
     assert_eq!(run(&["diff", &bare, &new]).0, 1);
 
     // From a pipe, as listing or archive.
@@ -253,9 +257,9 @@ fn listings_stand_for_their_archives() {
     let text = fs::read_to_string(&old_list).unwrap();
     for (content, message) in [
         (text[..text.len() - 9].to_owned(), "the listing is truncated"),
-        (format!("{text}{{}}\n"), "is not a member of a listing"),
-        (text.replacen("\"0755\"", "\"rwx\"", 1), "line 1 is not a member of a listing: invalid mode"),
-        ("{\"a\":1}".to_owned(), "not a receipt or report by veritar"),
+        (format!("{text}{{}}\n"), "does not describe a member"),
+        (text.replacen("\"0755\"", "\"rwx\"", 1), "line 1 of the listing does not describe a member: invalid mode"),
+        ("{\"a\":1}".to_owned(), "not a veritar receipt"),
     ] {
         fs::write(&bare, content).unwrap();
         let (code, out, error) = run(&["diff", &old, &bare]);

@@ -82,7 +82,8 @@ fn exit_codes_tell_whether_a_member_was_found() {
     let folder = backups();
     let path = folder.path().to_str().unwrap();
     let (code, out, error) = run(&["find", "DAEMON.json", path]);
-    assert_eq!((code, &*out, &*error), (1, "found in none of 5 archives\n", ""));
+    assert_eq!((code, &*out), (1, "found in none of 5 archives\n"));
+    assert!(error.starts_with("note: ") && error.contains("--ignore-case"), "{error}");
     assert_eq!(run(&["find", "--quiet", "DAEMON.json", path]), (1, String::new(), String::new()));
     assert_eq!(run(&["find", "--ignore-case", "DAEMON.json", path]).0, 0);
     assert_eq!(run(&["find", "[", path]).0, 2);

@@ -38,8 +38,8 @@ fn a_folder_stands_for_its_archives() {
     let arguments = ["verify", path, "--report", &format!("json={}", report.display())];
     for _ in 0..2 {
         let (code, out, error) = run(&arguments);
-        let note = "note: 2 other files are no known kinds of backup, and were not checked\n";
-        assert_eq!((code, &*error), (1, note), "{out}");
+        assert_eq!(code, 1, "{out}");
+        assert!(error.starts_with("note: 2 other files") && error.lines().count() == 1, "{error}");
         let verdicts: Vec<&str> =
             out.lines().filter(|line| line.starts_with("PASS") || line.starts_with("FAIL")).collect();
         let names = ["0/bad.tar.gz", "0/deep/0.tar", "0/deep/2.tar", "0/deep/4.tar", "0/deep/6.tar", "1/deep/1.tar"];
@@ -83,7 +83,7 @@ fn backups_that_only_other_programs_read_are_not_skipped() {
     let document: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(document["unchecked"], serde_json::json!(names.map(|name| format!("{path}/{name}"))));
     assert!(
-        errors.contains("notes.txt is no known kind of backup\n") && errors.contains("note: 3 other files"),
+        errors.contains("notes.txt does not look like a backup") && errors.contains("note: 3 other files"),
         "{errors}"
     );
 }
@@ -157,7 +157,7 @@ fn the_kinds_of_warnings_are_counted() {
     let folder = scratch();
     copy(GOOD, folder.path(), ["a.tar", "b.tar"].map(str::to_owned));
     let (code, out, _) = run(&["verify", folder.path().to_str().unwrap()]);
-    let end = "warnings: archive is not encrypted: 2\nPASS 2 archives: 2 pass\n";
+    let end = "warnings: archive is not encrypted (2)\nPASS 2 archives: 2 pass\n";
     assert!(code == 0 && out.ends_with(end), "{out}");
 }
 
@@ -167,11 +167,10 @@ fn excluded_files_and_folders_are_counted_and_not_read() {
     copy(GOOD, folder.path(), ["a.tar", "sub/old/b.tar", "old/c.tar"].map(str::to_owned));
     copy(BAD, folder.path(), ["bad.tar.gz", "sub/bad.tar.gz", "old/bad.tar.gz"].map(str::to_owned));
     let path = folder.path().to_str().unwrap();
-    let exclude = ["--exclude", "bad.*", "--exclude", "/old/"];
-    let note = "note: 3 files and folders are excluded, and were not checked\n";
-    let (code, out, errors) = run(&[&["verify", path], &exclude[..]].concat());
+    let exclude = ["--exclude-path", "bad.*", "--exclude-path", "/old/"];
+    let (code, out, note) = run(&[&["verify", path], &exclude[..]].concat());
     assert!(code == 0 && out.ends_with("PASS 2 archives: 2 pass\n"), "{out}");
-    assert_eq!(errors, note);
+    assert!(note.starts_with("note: 3 files") && note.contains("excluded") && note.lines().count() == 1, "{note}");
     assert_eq!(run(&[&["verify", path, "--quiet"], &exclude[..]].concat()), (0, String::new(), String::new()));
     let (code, out, errors) = run(&[&["find", "ucp-kv.json", path], &exclude[..]].concat());
     assert!(code == 0 && out.contains("2 of 2"), "{out}");
@@ -181,10 +180,10 @@ fn excluded_files_and_folders_are_counted_and_not_read() {
     assert_eq!(errors, note);
 
     // A typing error must not look like an exclusion, and an empty folder not like a good one.
-    let (code, _, errors) = run(&["verify", path, "--exclude", "bda.*"]);
-    assert_eq!((code, &*errors), (1, "warning: --exclude bda.* matches nothing in the named folders\n"));
-    assert_eq!(run(&["verify", path, "--exclude", "**"]).0, 3);
-    assert_eq!(run(&["verify", path, "--exclude", "["]).0, 2);
+    let (code, _, errors) = run(&["verify", path, "--exclude-path", "bda.*"]);
+    assert!(code == 1 && errors.starts_with("warning: --exclude-path bda.* matches nothing"), "{code} {errors}");
+    assert_eq!(run(&["verify", path, "--exclude-path", "**"]).0, 3);
+    assert_eq!(run(&["verify", path, "--exclude-path", "["]).0, 2);
 }
 
 #[test]
@@ -196,7 +195,7 @@ fn a_folder_without_archives_never_passes() {
     for arguments in [&["verify", path][..], &["verify", path, "--quiet"], &["verify", &at(GOOD), path, "-q"]] {
         let (code, out, _) = run(arguments);
         assert_eq!(code, 3, "{out}");
-        assert!(out.starts_with(&format!("INCONCLUSIVE {path}: no archive in this folder")), "{out}");
+        assert!(out.starts_with(&format!("INCONCLUSIVE {path}: no archive was found")), "{out}");
     }
     let (_, out, _) = run(&["verify", path, "--format", "json"]);
     let document: Value = serde_json::from_str(&out).unwrap();
@@ -305,8 +304,8 @@ fn own_rule_sets_take_part_in_auto() {
     let (archive, rules) = (archive.to_str().unwrap(), folder.path().to_str().unwrap());
     let (code, out, _) = run(&["verify", archive]);
     let first = out.lines().next().unwrap();
-    assert!(code == 3 && first.contains("archive is intact") && first.contains("completeness"), "{out}");
-    assert!(first.ends_with("--rules none"), "{out}");
+    assert!(code == 3 && first.contains("archive is intact") && first.contains("no rules match"), "{out}");
+    assert!(first.contains("--allow-unknown"), "{out}");
 
     let with = |arguments: &[&str], variable: &str, home: &Path| {
         let mut command = veritar();

@@ -1,4 +1,4 @@
-//! Passphrase files with Windows line ends and byte order marks, which gpg takes for a part of the passphrase; and
+//! Passphrase files with Windows line ends and byte order marks, which gpg treats as part of the passphrase; and
 //! prompts.
 
 use std::io;
@@ -84,7 +84,7 @@ fn what_nobody_sees_in_the_file_is_no_part_of_the_passphrase() {
             let (code, out, error) = verify(file);
             let expected = if opened_by.contains(&file) { 0 } else { 3 };
             assert_eq!(code, expected, "{encrypted_with:?} {file:?}: {out}{error}");
-            assert_eq!(error.contains("gpg takes for a part"), file == &mark || file == &wide, "{error}");
+            assert_eq!(error.contains("gpg treats as part"), file == &mark || file == &wide, "{error}");
         }
     }
     // No archive is made that gpg could not open with this file.
@@ -117,7 +117,7 @@ fn archive_in(folder: &Path) -> PathBuf {
 #[test]
 fn backups_have_the_passphrase_that_gpg_reads() {
     for (content, warning) in
-        [(format!("{PASSPHRASE} \n"), "a blank at the end"), (format!("\u{feff}{PASSPHRASE}\n"), "a byte order mark")]
+        [(format!("{PASSPHRASE} \n"), "ends with a space"), (format!("\u{feff}{PASSPHRASE}\n"), "a byte order mark")]
     {
         let (folder, home) = (scratch(), scratch());
         let file = secret(folder.path(), "passphrase", &content);

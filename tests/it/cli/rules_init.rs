@@ -1,4 +1,4 @@
-//! Drafts from good archives: the archive passes its draft, and fails it without any single member.
+//! Drafts from good archives: the archive passes its draft, and fails a strict one without any single member.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -36,9 +36,14 @@ fn good() -> Vec<PathBuf> {
     found
 }
 
+/// The strict draft, which requires every member.
 fn drafted(archive: &Path) -> String {
-    let (code, out, error) =
-        run(&["rules", "init", "--quiet", "--from", archive.to_str().unwrap(), "--passphrase-file", &passphrase()]);
+    drafted_with(archive, &["--strict"])
+}
+
+fn drafted_with(archive: &Path, options: &[&str]) -> String {
+    let init = ["rules", "init", "--quiet", "--from", archive.to_str().unwrap(), "--passphrase-file", &passphrase()];
+    let (code, out, error) = run(&[&init, options].concat());
     assert_eq!(code, 0, "{}: {error}", archive.display());
     out
 }
@@ -196,11 +201,13 @@ fn the_next_backup_passes_the_draft() {
         ("good/dtr-2.9.4-metadata.tar", &[("v2.9.4", "v2.9.16")]),
     ] {
         let archive = corpus().join(name);
-        let rules = set(&drafted(&archive));
         let renamed = |path: &str| changes.iter().fold(path.to_owned(), |path, (from, to)| path.replace(from, to));
         let (_, bytes) = rebuilt(&archive, |_, path| Some(renamed(path)));
-        let outcome = verified(Archive::from_source("tomorrow", whole(&bytes)), &rules, RuleSelection::Auto);
-        assert_eq!(outcome.verdict, Verdict::Pass, "{name}: {:#?}", outcome.findings);
+        for options in [&[][..], &["--strict"]] {
+            let rules = set(&drafted_with(&archive, options));
+            let outcome = verified(Archive::from_source("tomorrow", whole(&bytes)), &rules, RuleSelection::Auto);
+            assert_eq!(outcome.verdict, Verdict::Pass, "{name} {options:?}: {:#?}", outcome.findings);
+        }
     }
 }
 
@@ -257,7 +264,7 @@ fn databases_and_dumps_are_checked_by_drafts() {
          sqlite3 orders.db .dump > dump-2026-12-14.sql; gzip -c dump-*.sql > dump.sql.gz; gzip -c orders.db > orders.gz
          echo 'create table a (b);' > schema.sql; echo 'port: 1' > shop.yml; cd ..; tar cf good.tar shop",
     );
-    let text = drafted(&folder.path().join("good.tar"));
+    let text = drafted_with(&folder.path().join("good.tar"), &[]);
     let probe = |path: &str| entry_of(&text, path).get("probe").map(|probe| format!("{probe:?}"));
     assert!(probe("shop/orders.db").unwrap().contains("sqlite"));
     assert!(probe("shop/dump-*.sql").unwrap().contains("sql-dump"));

@@ -109,7 +109,7 @@ fn invalid_files_are_refused() {
         ("[[case]]\nverdict = \"pass\"\n", "[[case]] has no `archive`"),
         ("[[case]]\narchive = \"x\"\nverdict = \"good\"\n", "unknown verdict `good`"),
         ("[[case]]\narchive = \"x\"\nverdict = \"fail\"\ncodes = \"rule/mising\"\n", "did you mean `rule/missing`?"),
-        ("[[case]]\narchive = \"x\"\nverdict = \"fail\"\nat = \"soon\"\n", "`at` must be a day or a time"),
+        ("[[case]]\narchive = \"x\"\nverdict = \"fail\"\nat = \"soon\"\n", "`at` must be a date"),
         ("[[case]]\narchive = \"x\"\nverdict = \"fail\"\ncode = []\n", "did you mean `codes`?"),
         ("[[case]\n", "cases.toml:1"),
     ] {

@@ -24,8 +24,11 @@ fn screen(shell: &Shell, width: usize, command: &str) -> String {
     screen.replace("\r\n", "\n")
 }
 
-fn words(text: &str) -> Vec<&str> {
-    text.split_whitespace().collect()
+/// The words of the restore steps. The rest of the report is shorter on a terminal.
+fn words_of_steps(report: &str) -> Vec<&str> {
+    let (_, rest) = report.split_once("How to restore").unwrap();
+    let (steps, _) = rest.split_once("\nwarning[").unwrap();
+    steps.split_whitespace().collect()
 }
 
 #[test]
@@ -60,7 +63,7 @@ fn audit_wraps_prose_but_no_command() {
         assert!(piped.contains(warning) && !screen.contains(warning), "{width} columns:\n{screen}");
         let mut warning_lines = screen.lines().filter(|line| line.starts_with("      warning "));
         assert!(warning_lines.all(|line| line.len() <= width), "{width} columns:\n{screen}");
-        assert_eq!(words(&screen), words(&piped));
+        assert_eq!(words_of_steps(&screen), words_of_steps(&piped));
     }
 }
 

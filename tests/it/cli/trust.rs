@@ -157,7 +157,7 @@ fn detached_signatures_count_like_those_in_a_message() {
     for threads in ["1", "3"] {
         let (code, out, _) = verify(&[&signed[..], &["--threads", threads]].concat());
         assert!(
-            code == 0 && out.contains("openpgp/signature-good") && out.contains("excludes bit rot and tampering"),
+            code == 0 && out.contains("openpgp/signature-good") && out.contains("rules out bit rot and tampering"),
             "{out}"
         );
     }
@@ -165,7 +165,7 @@ fn detached_signatures_count_like_those_in_a_message() {
         assert!(!run(&[command, &signed].concat()).2.contains("openpgp/unsigned"));
     }
     let (code, out, _) = verify(&[]);
-    assert!(code == 0 && out.contains("no --certificate is given"), "{out}");
+    assert!(code == 0 && out.contains("no --certificate"), "{out}");
     // Signed by another key, or for other content.
     let mut other = tar.clone();
     *other.last_mut().unwrap() ^= 1;

@@ -52,7 +52,7 @@ fn the_help_lists_only_what_a_job_accepts() {
     let refused = [
         "--partition=1/2",
         "--merge",
-        "--merge --wait=1h",
+        "--merge --merge-timeout=1h",
         "--report=json=x",
         "--rules-path=/etc",
         "--passphrase-fd=0",
@@ -61,7 +61,9 @@ fn the_help_lists_only_what_a_job_accepts() {
     ];
     let options = |arguments: &[&str]| -> BTreeSet<String> {
         let (_, help, _) = run(arguments);
-        let words = help.lines().filter_map(|line| line.trim_start().split(' ').find(|word| word.starts_with("--")));
+        // Descriptions, which may mention other options, are indented further.
+        let headings = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+        let words = headings.filter_map(|line| line.split(' ').find(|word| word.starts_with("--")));
         words.map(str::to_owned).collect()
     };
     let hidden =
@@ -83,11 +85,11 @@ fn what_kubernetes_would_refuse_is_an_error() {
     let job = ["job", "kubernetes", "/mnt/a-b", "--results", "/mnt/results"];
     assert_eq!(run(&job).0, 0);
     for (more, expected) in [
-        (&["/mnt/a/b"][..], "would both be the volume mnt-a-b"),
-        (&["/"], "no valid name for a volume"),
+        (&["/mnt/a/b"][..], "volume name mnt-a-b"),
+        (&["/"], "no valid volume name"),
         (&["--name", "My Job"], "lower-case letters"),
         (&["--schedule", "nonsense"], "give minute, hour"),
-        (&["--rules-path", "/etc"], "name the rule files with --rules"),
+        (&["--rules-path", "/etc"], "with --rules"),
     ] {
         let (code, out, errors) = run(&[&job[..], more].concat());
         assert!(code == 2 && out.is_empty() && errors.contains(expected), "{more:?}: {errors}");
@@ -132,7 +134,7 @@ fn rules_in_a_job_find_the_files_that_they_extend() {
     let (code, _, errors) = job(&[&rules, &write("other/own.toml", "base.toml")]);
     assert!(code == 2 && errors.contains("would have the same name in a job"), "{errors}");
     let (code, _, errors) = job(&[&write("other/own.toml", "../base.toml")]);
-    assert!(code == 2 && errors.contains("copy that file into the folder of the rules"), "{errors}");
+    assert!(code == 2 && errors.contains("../base.toml; copy that file"), "{errors}");
 }
 
 /// Answers like Docker's command line, which puts errors into quotation marks. The audit ends with "not ready".
