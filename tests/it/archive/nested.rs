@@ -210,7 +210,7 @@ fn damage_of_the_outer_archive_is_reported() {
     assert_eq!((reports[0].len(), reports[0][0].verdict), (1, Verdict::Fail));
     assert!(reports.iter().all(|report| *report == reports[0]), "{reports:#?}");
     let shown = format!("{:?}", reports[0]);
-    assert!(!shown.contains("dtr") && !shown.contains("holds no member"), "{shown}");
+    assert!(!shown.contains("dtr") && !shown.contains("no member"), "{shown}");
     // With a forged layer in the middle of three, the outcome of the outermost archive is kept.
     let mut forged = message.clone();
     forged[5_000] ^= 0x20;

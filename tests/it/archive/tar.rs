@@ -279,7 +279,7 @@ fn volumes_are_told_from_damage() {
     let killed = "tar --create --file=- a b | head --bytes=20480 > killed.tar";
     assert!(Command::new("sh").args(["-c", killed]).current_dir(folder.path()).status().unwrap().success());
     let (exit, shown, _) = verify("killed.tar");
-    assert!(exit == 1 && shown.contains("tar was stopped there"), "{shown}");
+    assert!(exit == 1 && shown.contains("tar was interrupted"), "{shown}");
 }
 
 /// File systems allow names of 255 bytes.

@@ -65,10 +65,10 @@ fn a_wrong_order_and_a_missing_volume_are_named() {
     for options in ["--format=gnu", "--format=gnu -V weekly", "--format=posix"] {
         write_volumes(&shell, options);
         for (volumes, message) in [
-            ("v1 v3 v2 v4 v5", "name v2 after v1"),
+            ("v1 v3 v2 v4 v5", "put v2 after v1"),
             ("v1 v2 v4 v5", "the volume after v2 is missing"),
             ("v1 v2", "the volume after v2 is missing"),
-            ("v2 v1 v3", "name v3 after v2"),
+            ("v2 v1 v3", "put v3 after v2"),
         ] {
             let out =
                 shell.fails(&format!("veritar list --format sha256sum {volumes}"), 1, &["volume/sequence", message]);
@@ -83,7 +83,7 @@ fn a_wrong_order_and_a_missing_volume_are_named() {
     shell.fails("veritar list one.tar.gz two.tar.gz", 1, &["two.tar.gz begins an archive"]);
     let (encrypted, passphrase) = (at("kept/ucp-mke-3.4.5.tar.gpg"), passphrase());
     let script = format!("cp {encrypted} copy; veritar list --passphrase-file {passphrase} {encrypted} copy");
-    shell.fails(&script, 1, &["list each archive on its own"]);
+    shell.fails(&script, 1, &["list each archive separately"]);
     assert_eq!(shell.fails("veritar list one.tar t/nothing", 4, &["volume t/nothing"]), "");
 }
 

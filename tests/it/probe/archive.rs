@@ -164,7 +164,7 @@ fn empty_and_incomplete_archives() {
     assert_eq!(
         messages,
         [
-            "inner archive has 2 entries, expected at least 3",
+            "inner archive has 2 members, expected at least 3",
             "inner archive does not contain db/teams",
             "inner archive does not contain users"
         ]

@@ -94,5 +94,5 @@ fn reports_say_what_was_judged() {
     let (code, out, _) = verify(&[]);
     assert!(code == 1 && out.contains("tests/broken.db"), "{out}");
     let (code, out, _) = verify(&["--skip-content", "tests"]);
-    assert!(code == 0 && out.contains("content of tests not judged"), "{out}");
+    assert!(code == 0 && out.contains("content of tests not checked"), "{out}");
 }

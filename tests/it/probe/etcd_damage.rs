@@ -30,10 +30,10 @@ const CASES: &[(&str, Change, &str)] = &[
     (
         "a lost namespace that is never deleted",
         |p| p[4] = leaf(6, &kubernetes(&["kube-system", "web"])),
-        "no Kubernetes namespace default",
+        "namespace default has objects",
     ),
-    ("another key", |p| p[4] = leaf(6, &[put(300, 0), pair(b"other", b"")]), "a key that is no revision"),
-    ("a deletion mark", |p| p[4] = leaf(6, &[put(300, 0), marked(301, b"x")]), "a key that is no revision"),
+    ("another key", |p| p[4] = leaf(6, &[put(300, 0), pair(b"other", b"")]), "not a revision"),
+    ("a deletion mark", |p| p[4] = leaf(6, &[put(300, 0), marked(301, b"x")]), "not a revision"),
     ("zeros", |p| p[4] = leaf(6, &[put(300, 0), pair(&revision(301, 0), &[0; 50])]), "revision 301 is damaged"),
     ("another record", |p| p[4] = leaf(6, &[put(300, 0), of_other(301)]), "revision 301 is damaged"),
     ("a truncated record", |p| p[4] = leaf(6, &[put(300, 0), truncated(301)]), "revision 301 is damaged"),

@@ -244,7 +244,7 @@ fn folders_of_a_running_etcd_fail() {
     let (code, text) = verdict("stopped");
     assert_eq!(code, Some(0), "{text}");
     let (code, text) = verdict("running");
-    assert!(code == Some(1) && text.contains("etcd ignores the next changes"), "{text}");
+    assert!(code == Some(1) && text.contains("etcd will ignore new changes"), "{text}");
     // etcd reads the first keys, and accepts no more.
     fs::rename(folder.path().join("running"), folder.path().join("data-of-copy")).unwrap();
     fs::create_dir(folder.path().join("restored")).unwrap();

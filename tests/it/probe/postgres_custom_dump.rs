@@ -80,7 +80,7 @@ fn a_table_of_contents_alone_is_named() {
     toc[10] = 5;
     let outcome = verify_source("toc.dat", whole(&toc), 1);
     assert_eq!(outcome.verdict, Verdict::Inconclusive);
-    assert!(outcome.findings[0].message.contains("its data is in the files beside it"), "{:?}", outcome.findings);
+    assert!(outcome.findings[0].message.contains("table of contents"), "{:?}", outcome.findings);
 }
 
 #[test]

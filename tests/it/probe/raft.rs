@@ -491,7 +491,7 @@ fn unlock_key_is_verified_by_a_rule_set() {
     assert!(
         !out.replace("[swarm/autolocked]", "").contains("[swarm/")
             && !out.contains("[raft/")
-            && !error.contains("can be read by others"),
+            && !error.contains("can be read by other users"),
         "{out}{error}"
     );
     let (code, out, _) = verify(AUTOLOCK, &[]);

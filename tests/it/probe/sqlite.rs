@@ -339,7 +339,7 @@ select count(*) from t;
     assert_eq!(code, Some(1), "{text}");
     let (code, text) = verify("both/app.db");
     assert_eq!(code, Some(0), "{text}");
-    assert!(text.contains("-wal: restore both together"), "{text}");
+    assert!(text.contains("restore both files"), "{text}");
     // The same in the tar of a site that no rule set describes.
     for (name, expected) in [("alone", Some(1)), ("both", Some(3))] {
         let mut tar = Command::new("tar");

@@ -156,7 +156,7 @@ fn the_advice_for_a_damaged_member_works() {
     let report = &shell.lines("veritar verify --allow-unknown --format jsonl t.tar || true")[0];
     assert_eq!(report["content_checks"], serde_json::json!({ "checked": 1, "not_checked": 0 }));
     let advice = report["findings"][0]["help"].as_str().unwrap();
-    assert!(advice.contains("the outer archive is intact"), "{advice}");
+    assert!(advice.contains("outer archive is intact"), "{advice}");
     let option = advice.split('`').nth(1).unwrap();
     shell.ok(&format!("veritar verify --allow-unknown {option} t.tar"));
 }
@@ -211,10 +211,12 @@ fn exclusions_apply_inside_a_directory_that_is_one_backup() {
     shell.ok("tar -xf swarm.tar -C data; mkdir data/swarm/raft/.old; seq 9999 | gzip | head -c 900 > data/swarm/raft/.old/a.gz || true");
     for path in ["data", "data/", "data/swarm"] {
         shell.fails(&format!("veritar verify {path}"), 1, &[]);
-        assert!(shell.ok(&format!("veritar verify --format json {path} --exclude .old")).contains(".old excluded"));
+        assert!(
+            shell.ok(&format!("veritar verify --format json {path} --exclude-path .old")).contains(".old excluded")
+        );
     }
-    shell.ok("veritar verify data --exclude swarm/raft/.old; veritar verify data/swarm --exclude raft/.old");
-    shell.fails("veritar verify data --exclude raft/.old", 1, &[]);
+    shell.ok("veritar verify data --exclude-path swarm/raft/.old; veritar verify data/swarm --exclude-path raft/.old");
+    shell.fails("veritar verify data --exclude-path raft/.old", 1, &[]);
 }
 
 #[test]

@@ -148,7 +148,7 @@ fn folder_of_a_running_engine_is_inconclusive() {
     let path = path.to_str().unwrap();
     let output = veritar(&[path]);
     assert_eq!(output.status.code(), Some(3), "{}", text(&output));
-    assert!(text(&output).contains("source/changed") && text(&output).contains("stop docker"), "{}", text(&output));
+    assert!(text(&output).contains("source/changed") && text(&output).contains("stop Docker"), "{}", text(&output));
     assert!(text(&output).contains("1 error\n"), "{}", text(&output));
     if !is_nightly() {
         // Other tests need the engine.

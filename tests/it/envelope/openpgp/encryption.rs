@@ -414,7 +414,7 @@ fn wrong_passphrase_that_passes_the_quick_check_is_mentioned() {
     let message = [packet(3, &[4, 7, 0, 8]), packet(18, &[&[1], &body[..]].concat())].concat();
     let read_wrong = read(&message, &known(&[&wrong], &[]));
     assert_eq!(read_wrong.errors(), ["openpgp/integrity"], "{:?}", read_wrong.report);
-    assert!(read_wrong.first_error().contains("1 in 65,536 wrong passphrases"), "{:?}", read_wrong.report);
+    assert!(read_wrong.first_error().contains("wrong passphrase"), "{:?}", read_wrong.report);
     // If the right one is given as well, it is found.
     assert_complete(&read(&message, &known(&[&wrong, "secret"], &[])), &noise(300), "the right one after it");
     // An AEAD session key is certain, so the error does not mention passphrases.

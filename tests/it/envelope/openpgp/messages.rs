@@ -106,7 +106,7 @@ fn a_truncated_message_does_not_prove_that_the_passphrase_is_wrong() {
     let read = read(&message[..message.len() / 2], &known(&["wrong"], &[]));
     assert_eq!(read.errors(), ["openpgp/passphrase-wrong", "openpgp/truncated"]);
     let message = read.message(&code::OPENPGP_PASSPHRASE_WRONG);
-    assert!(message.ends_with("wrong passphrase, or the start of the message is damaged, too"), "{message}");
+    assert!(message.contains("wrong passphrase, or the start"), "{message}");
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn par2_repairs_with_the_files_of_a_backup_and_verify_says_so_before() {
     // They were written after the damage.
     folder.shell(&format!("rm backups/*.par2; par2 create -s4096 -c1 {archive}"));
     let (code, text) = verify(&archive);
-    assert!(code == 1 && text.contains("do not help"), "{text}");
+    assert!(code == 1 && text.contains("already in this state"), "{text}");
 }
 
 #[test]
@@ -117,10 +117,7 @@ fn par2_files_stay_and_go_with_their_archive() {
 
     folder.shell("rm backups/*.vol*");
     let (code, text) = folder.run("veritar status backups");
-    assert!(
-        code == 1 && text.contains("PAR2 files, and they are missing") && text.contains(".vol000+003.par2"),
-        "{text}"
-    );
+    assert!(code == 1 && text.contains("par2      missing") && text.contains(".vol000+003.par2"), "{text}");
 
     // A receipt cannot claim the files of another archive, and what it does not name stays.
     let (third, _) = folder.back_up("--unencrypted --redundancy 5%");

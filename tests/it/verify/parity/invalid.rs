@@ -54,12 +54,12 @@ fn invalid_par2_files_are_errors_that_say_why() {
         (vec![main(6, &[1]), a(8)], "invalid block size 6"),
         (vec![main(1 << 60, &[1]), a(8)], "invalid block size"),
         (vec![main(8, &[1, 1]), a(8)], "invalid list of files"),
-        (vec![main(8, &[]), a(8)], "covers no file with the name a"),
-        (vec![main(8, &[1, 2]), a(8)], "no description"),
+        (vec![main(8, &[]), a(8)], "does not cover a file named a"),
+        (vec![main(8, &[1, 2]), a(8)], "no intact description"),
         (vec![main(8, &[1]), a(u64::MAX)], "more than 32768 blocks"),
         (vec![main(8, &[1]), a(9)], "no list of the 2 blocks"),
         (vec![main(8, &[1]), a(8), recovery(&[0; 4])], "0 recovery blocks"),
-        (vec![main(8, &[1]), a(8), recovery(&[0; 8])], "does not have the MD5"),
+        (vec![main(8, &[1]), a(8), recovery(&[0; 8])], "does not match the MD5"),
         (vec![main(8, &[1, 2]), a(8), outside, recovery(&block)], "1 more in other files"),
     ] {
         folder.write("below/a.par2", &packets.concat());

@@ -103,7 +103,7 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
         folder.shell(&format!("cat tar | {} > whole", write.replace("GPG", GPG)));
         damage(&folder, &folder.read("whole"), 1024, &[0; 512]);
         let (code, text) = folder.run(REPAIR);
-        assert!(code == 1 && text.starts_with("SALVAGED") && text.contains("without an error"), "{write}: {text}");
+        assert!(code == 1 && text.starts_with("SALVAGED") && text.contains("has no errors"), "{write}: {text}");
         folder.shell(&format!("bash -o pipefail -c 'cat new | {} | tar -x -C out'", read.replace("GPG", GPG)));
         let found = check_list(&folder, &digests);
         assert!(found.0 >= right && found.1 >= proved, "{write}: {found:?}\n{text}");
@@ -232,7 +232,7 @@ fn a_backup_heals_with_par2_files_and_keeps_its_key_in_the_receipt() {
     let (code, text) = repair(&[&[0; 20], &whole[20..]].concat(), "");
     assert!(code == 0 && text.contains("came from the receipt") && folder.read("new") == whole, "{text}");
     let (code, text) = repair(&whole[5000..], "--passphrase-file passphrase");
-    assert!(code == 1 && text.contains("that in the receipt was used"), "{text}");
+    assert!(code == 1 && text.contains("in the receipt was used"), "{text}");
     let names = folder.shell("veritar cat new --passphrase-file passphrase | tar -t");
     assert_eq!(names.lines().count(), 11, "{names}");
 }
@@ -250,8 +250,8 @@ fn nothing_is_written_without_need_and_nothing_is_replaced() {
         ("whole --to new --passphrase-file passphrase", 0, "INTACT"),
         ("cut.sql --to new", 1, "sql/truncated-dump"),
         ("tar --to new", 0, "no checksum covers"),
-        ("old --to old", 2, "replaces nothing"),
-        ("old --to tar", 2, "replaces nothing"),
+        ("old --to old", 2, "never overwrites"),
+        ("old --to tar", 2, "never overwrites"),
         ("old --to new --listing wrong", 2, "failed to read listing"),
         ("old --to new", 1, "passphrase"),
         ("old --to new --passphrase-file wrong", 1, "wrong passphrase"),
@@ -284,7 +284,7 @@ fn an_archive_in_the_archive_is_not_taken_for_it() {
         let (code, text) = folder.run(&format!("rm -f new*; {pack} > old; {REPAIR}"));
         let names = folder.shell("cut -f 2 new.members.txt | xargs");
         assert_eq!((code, names.trim()), (1, expected), "{pack}: {text}");
-        assert_eq!(text.contains("if the archive had another format"), pack.starts_with(members), "{pack}: {text}");
+        assert_eq!(text.contains("had a different format"), pack.starts_with(members), "{pack}: {text}");
     }
 }
 
@@ -318,7 +318,7 @@ fn checksums_of_parts_do_not_prove_the_whole() {
     // The PAR2 files of an earlier backup.
     let earlier = "cp small old; par2 create -q -s512 -c40 old > log; cp dump old; sha256sum old > old.sha256";
     let (code, text) = folder.run(&format!("rm new*; {earlier}; head -c -60 dump > old; {REPAIR}"));
-    assert!(code == 1 && text.contains("for a file with another digest"), "{text}");
+    assert!(code == 1 && text.contains("file with a different digest"), "{text}");
 }
 
 #[test]
