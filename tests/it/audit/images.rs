@@ -128,7 +128,7 @@ fn changed_blobs_are_an_error() {
         member.unwrap().content.as_mut().unwrap()[20] ^= 1;
     }
     let expected = format!(
-        "error audit/blobs-changed blobs have another content than the metadata states: {IMAGES} has 2 blobs: \
+        "error audit/blobs-changed blobs do not match their digests in the metadata: {IMAGES} has 2 blobs: \
          library/hello:1 ({}), library/web:2.0 ({})",
         short(&hello.layers[1]),
         short(&web.config)

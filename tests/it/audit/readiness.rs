@@ -635,13 +635,13 @@ fn clusters_that_no_longer_exist_can_be_left_out() {
         let output = command.args(["--at", "2026-11-21"]).args(options).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
-    let (code, out) = audit(&["--ignore", ""]);
-    assert!(code == Some(1) && out.contains("--ignore ID"), "{out}");
-    let (code, out) = audit(&["--ignore", &GENERATED_CLUSTER[..5]]);
+    let (code, out) = audit(&["--ignore-cluster", ""]);
+    assert!(code == Some(1) && out.contains("--ignore-cluster ID"), "{out}");
+    let (code, out) = audit(&["--ignore-cluster", &GENERATED_CLUSTER[..5]]);
     assert!(code == Some(0) && out.contains(&format!("ignored cluster {GENERATED_CLUSTER}")), "{out}");
     // The Swarm of a cluster that no longer exists, beside the UCP of another.
     std::fs::remove_file(folder.path().join("ucp.tgz")).unwrap();
-    let (code, out) = audit(&["--ignore", &CLUSTER[..5]]);
+    let (code, out) = audit(&["--ignore-cluster", &CLUSTER[..5]]);
     assert!(code == Some(1) && out.contains(GENERATED_CLUSTER), "{out}");
     let mut command = veritar();
     let output = command.arg("audit").arg(folder.path()).args(["--cluster", "nonsense"]).output().unwrap();

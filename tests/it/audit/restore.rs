@@ -533,7 +533,7 @@ fn a_machine_with_something_to_lose_is_left_alone() {
     fs::copy(corpus().join("kept/swarm-20.10.24.tgz"), folder.join("swarm.tgz")).unwrap();
     executable(&folder.join("bin/docker"), &NEW_ENGINE.replace("${RUNNING:-0}", "3"));
     let (code, log) = restore(folder, &["swarm.tgz", "--yes"], "");
-    assert!(code == Some(1) && log.contains("3 containers run"), "{log}");
+    assert!(code == Some(1) && log.contains("containers on this machine (3 "), "{log}");
     // A plan by someone else would run his commands.
     fs::create_dir(folder.join("work")).unwrap();
     fs::set_permissions(folder.join("work"), std::os::unix::fs::PermissionsExt::from_mode(0o777)).unwrap();

@@ -30,7 +30,16 @@ fn a_registry_comes_back_to_its_own_folder() {
         fs::create_dir(folder.join("backups")).unwrap();
         assert!(Command::new("cp").arg("-a").arg(original.join("docker")).arg(&place).status().unwrap().success());
         let mut backup = veritar();
-        backup.args(["backup", "images", "--unencrypted", "--name", "images", "--to", "../backups", "--directory"]);
+        backup.args([
+            "backup",
+            "images",
+            "--unencrypted",
+            "--archive-name",
+            "images",
+            "--to",
+            "../backups",
+            "--directory",
+        ]);
         backup.arg(Path::new("..").join(place.strip_prefix(folder).unwrap())).args(options);
         let output = backup.current_dir(folder.join("kept")).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

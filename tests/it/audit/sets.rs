@@ -95,7 +95,7 @@ fn what_is_too_old_can_be_restored_all_the_same() {
     // Scripts run the commands in `steps`, so those that lose data are elsewhere.
     assert_eq!(set["steps"], json!([]), "{set:#}");
     assert!(set["lossy_steps"][1]["command"].as_str().unwrap().contains("swarm-2026-11-15.tgz"), "{set:#}");
-    assert_eq!(set["losses"], json!(["Swarm: what changed after 2026-11-15 00:00 UTC"]));
+    assert_eq!(set["losses"], json!(["Swarm: all changes after 2026-11-15 00:00 UTC"]));
 }
 
 #[test]

@@ -165,14 +165,14 @@ fn a_share_says_what_it_found_and_no_verdict() {
     let audit = ["audit", folder.to_str().unwrap(), "--results", results.to_str().unwrap()];
     // Another run waits for the results.
     let mut judge = veritar();
-    let judge = judge.args(audit).args(["--merge", "--wait", "1h"]).stdout(Stdio::piped()).spawn().unwrap();
+    let judge = judge.args(audit).args(["--merge", "--merge-timeout", "1h"]).stdout(Stdio::piped()).spawn().unwrap();
     std::thread::sleep(Duration::from_millis(300));
     let with_variable = |more: &[&str]| {
         let output = veritar().args(audit).args(more).env("VERITAR_PARTITION", "0/1").output().unwrap();
         (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
     };
     let (code, out) = with_variable(&["--partition", "env"]);
-    assert_eq!((code, &*out), (0, "2 verified: 1 passed, 1 failed; no verdict yet, run --merge\n"));
+    assert_eq!((code, &*out), (0, "2 verified: 1 passed, 1 failed; run with --merge to get the verdict\n"));
     let judged = judge.wait_with_output().unwrap();
     let alone = run(&audit[..2]);
     assert!(judged.status.code() == Some(alone.0) && alone.0 != 4, "{judged:?}");
@@ -219,7 +219,7 @@ fn excluded_archives_are_not_deleted_ones() {
     let all = ["audit", folder.path().to_str().unwrap(), "--at", "2026-11-21"];
     let stored = [&all[..], &["--results", results.path().to_str().unwrap()]].concat();
     report(&stored);
-    let exclude = ["--exclude", "ucp*"];
+    let exclude = ["--exclude-path", "ucp*"];
     assert_eq!(report(&[&stored[..], &exclude].concat()), report(&[&all[..], &exclude].concat()));
 }
 

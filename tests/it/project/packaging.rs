@@ -18,7 +18,7 @@ fn manual_pages_are_valid() {
     assert!(!folder.path().join("veritar-backup-restart-engine.1").exists());
     let (code, _, errors) = run(&["man", "backup", "swam"]);
     assert_eq!(code, 2);
-    assert!(errors.contains("it has swarm, ucp,"), "{errors}");
+    assert!(errors.contains("swarm, ucp,"), "{errors}");
     if !program(TEST, "groff") {
         return;
     }

@@ -574,8 +574,7 @@ fn options_that_a_format_does_not_support_are_usage_errors() {
         (&["--format", "mtree", "--hash", "sha256,blake3"], "blake3"),
         (&["--format", "bodyfile", "--hash", "sha256"], "column"),
         (&["--format", "csv", "--anomalies"], "jsonl"),
-        (&["--format", "jsonl", "--layers"], "json"),
-        (&["--format", "json"], "--layers"),
+        (&["--format", "csv", "--layers"], "json"),
         (&["--layers", "--anomalies"], "--anomalies"),
         (&["--format", "csv", "--hash", "nonsense"], "nonsense"),
     ] {

@@ -321,15 +321,15 @@ fn receipts_are_valid() {
         values.push(value);
     };
     // A successful backup: the printed receipt and the one beside the archive.
-    let printed = machine.backup(&["--name", "good", "--compress", "gzip", "--format", "json"]).stdout;
+    let printed = machine.backup(&["--archive-name", "good", "--compress", "gzip", "--format", "json"]).stdout;
     add(&printed, "pass");
     add(&std::fs::read(machine.target().join("good.tar.gz.gpg.manifest.json")).unwrap(), "pass");
     // An archive that fails verification, and a product that does not start.
     machine.spoil();
-    machine.backup(&["--name", "bad"]);
+    machine.backup(&["--archive-name", "bad"]);
     add(&std::fs::read(machine.target().join("bad.tar.gpg.failed.json")).unwrap(), "fail");
     machine.script("stop", "exit 5");
-    machine.backup(&["--name", "none"]);
+    machine.backup(&["--archive-name", "none"]);
     add(&std::fs::read(machine.target().join("none.tar.gpg.failed.json")).unwrap(), "error");
     // A failure before the archive has a name.
     machine.script("docker", "exit 3");
@@ -358,8 +358,8 @@ fn receipts_have_all_fields_of_their_schema() {
     let schema = receipt_schema();
     let machine = Machine::new();
     // Only a later backup has earlier sizes, and only an entry of a plan has `plan_entry`.
-    machine.backup(&["--name", "first"]);
-    machine.backup(&["--name", "a", "--redundancy", "1%"]);
+    machine.backup(&["--archive-name", "first"]);
+    machine.backup(&["--archive-name", "a", "--redundancy", "1%"]);
     let stored = std::fs::read(machine.target().join("a.tar.gpg.manifest.json")).unwrap();
     let stored: Value = serde_json::from_slice(&stored).unwrap();
     assert_eq!(validate(&schema, &stored, &schema), None);

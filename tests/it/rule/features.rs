@@ -99,7 +99,8 @@ fn gaps_in_numbered_members_are_reported() {
     assert_eq!(apply_with(&text, &members, &facts).findings.iter().filter(|one| one.code.id == "rule/gap").count(), 0);
     // A huge number takes no memory, and does not pass.
     let members = both(rows("tags", &[0]), vec![file("r/tags/18446744073709551615", 1)]);
-    assert!(message(&members)[0].starts_with("limit/reached: gaps not fully checked"), "{:?}", message(&members));
+    let found = message(&members);
+    assert!(found[0].starts_with("limit/reached: ") && found[0].contains("--limit group-numbers"), "{found:?}");
 }
 
 fn aged(text: &str, seconds: i64, now: Option<i64>) -> Evaluation {
@@ -396,8 +397,8 @@ fn probes_with_unused_results_are_warnings() {
         (vec![&*certificate], vec![]),
         (vec![&*key, &*certificate], vec!["no [[pair]] compares the keys and certificates of `key` and `certificate`"]),
         (vec![&*key, &*certificate, pair], vec![]),
-        (vec![&*log, &*snapshot], vec!["no [[raft]] checks the files of the Raft log together: `log` and `snapshot`"]),
-        (vec![&*log, &*snapshot, raft], vec!["no [[raft]] checks the files of the Raft log together: `snapshot`"]),
+        (vec![&*log, &*snapshot], vec!["no [[raft]] checks the Raft files of `log` and `snapshot`"]),
+        (vec![&*log, &*snapshot, raft], vec!["no [[raft]] checks the Raft files of `snapshot`"]),
         (vec![&*facts], vec!["no [[capture]] uses the `facts` of `facts`"]),
         (vec![&*facts, capture], vec![]),
     ] {
@@ -515,7 +516,7 @@ fn rules_that_need_a_removed_one_go_too() {
         let set = set(&format!("{HEAD}extends = \"{base}\"\nwithout = [\"{removed}\"]\n"));
         assert!(set.rule_ids().all(|id| id != removed && id != gone), "{base}");
         let messages: Vec<&str> = set.warnings().iter().map(|warning| warning.message.as_str()).collect();
-        assert_eq!(messages, [format!("`without` also removes `{gone}`, which needs what it removes")]);
+        assert_eq!(messages, [format!("`without` also removes `{gone}`, which depends on a removed rule")]);
     }
 }
 

@@ -396,7 +396,7 @@ fn all_problems_are_reported_at_once() {
     assert_eq!(
         found,
         [
-            (1, 10, "schema 2 is not supported; this version reads 1", None),
+            (1, 10, "schema 2 is not supported; this version of veritar reads schema 1", None),
             (2, 6, "invalid identifier `Own Rules`; use up to 64 lower-case letters, digits, `-` and `.`", None),
             (
                 6,
@@ -425,7 +425,7 @@ fn all_problems_are_reported_at_once() {
 fn problems_are_rendered_with_line_and_caret() {
     let rendered = errors(TEN_MISTAKES).to_string();
     assert!(rendered.starts_with(
-        "error: schema 2 is not supported; this version reads 1\n --> own.toml:1:10\n  |\n1 | schema = 2\n  |          ^"
+        "error: schema 2 is not supported; this version of veritar reads schema 1\n --> own.toml:1:10\n  |\n1 | schema = 2\n  |          ^"
     ));
     for part in [
         "error: archive has no key `encription`\n  --> own.toml:10:1\n   |\n10 | encription = \"required\"\n   | ^^^^^^^^^^\n   |\n   = help: did you mean `encryption`?",
@@ -478,7 +478,7 @@ fn each_mistake_is_reported_at_its_position() {
         ),
         ("kind = 7", 10, 8, "`kind` must be a string or a list of strings, not 7"),
         ("count = {}", 10, 9, "`min` or `max` is required"),
-        ("count.max = 0", 10, 13, "`max = 0` allows no entry"),
+        ("count.max = 0", 10, 13, "`max = 0` allows no members"),
         ("count.min = -1", 10, 13, "`min` must be a whole number that is not negative, not -1"),
         ("kind = \"directory\"\nsize.min = 1", 11, 1, "`size` is only valid for files, which `kind` excludes"),
         ("mode.max = \"0888\"", 10, 12, "invalid mode `0888`; use octal digits up to 7777, as in \"0600\""),
@@ -492,7 +492,7 @@ fn each_mistake_is_reported_at_its_position() {
             "[[entry]]\nid = \"dot\"\npath = \"./a/\"\nwhy = \"x\"",
             12,
             8,
-            "invalid pattern: patterns have no leading `./` or `/` and no trailing slash",
+            "invalid pattern: a pattern must not start with `./` or `/`, or end with a slash",
         ),
         (
             "[[entry]]\nid = \"open\"\npath = \"a{b\"\nwhy = \"x\"",
@@ -538,7 +538,7 @@ fn each_mistake_is_reported_at_its_position() {
             "[archive]\nmin-size-ratio = 2",
             11,
             18,
-            "the ratio must be above 0 and at most 1; 0.5 is half the previous size",
+            "the ratio must be above 0 and at most 1; for example, 0.5 means half the previous size",
         ),
         ("[archive]\nencryption = { why = \"x\" }", 11, 14, "encryption has no `policy`"),
         ("x = ", 10, 5, "string values must be quoted, expected literal string"),
@@ -677,7 +677,7 @@ fn ucp_without_its_key_or_with_an_empty_one_fails() {
     assert_eq!(
         messages,
         [
-            ("rule/entries", "found 26 entries, expected at least 27, directories included"),
+            ("rule/entries", "found 26 members, expected at least 27 (including directories)"),
             ("rule/missing", "ucp-controller-server-certs/key.pem is missing"),
         ]
     );
@@ -744,7 +744,7 @@ fn ucp_2_has_its_own_checks() {
     few.truncate(60);
     let evaluation = auto(&few);
     assert_eq!(selected_id(&evaluation), "ucp-2.1");
-    assert_eq!(errors_in(&evaluation)[0].message, "found 60 entries, expected at least 101, directories included");
+    assert_eq!(errors_in(&evaluation)[0].message, "found 60 members, expected at least 101 (including directories)");
 }
 
 #[test]
@@ -767,7 +767,7 @@ fn policies_for_the_whole_archive_are_checked() {
             ArchiveFacts { end_marker: EndMarker::Missing, ..good.clone() },
             "rule/archive-form",
             Severity::Error,
-            "end-of-archive marker missing; the archive may be truncated after a member",
+            "the end-of-archive marker is missing, so the archive may be truncated after a member",
         ),
         (
             ArchiveFacts { trailing_bytes: 1_024, ..good.clone() },
@@ -798,7 +798,7 @@ fn missing_members_are_not_reported_for_incomplete_archives() {
     // Without probe results the version is unknown, and one rule depends on it.
     let [finding, unknown] = &evaluation.findings[..] else { panic!("{evaluation:#?}") };
     assert_eq!((finding.code, unknown.code), (&code::RULES_NOT_JUDGED, &code::RULE_CONDITION_UNKNOWN));
-    assert!(finding.message.contains("8 of 16") && finding.message.contains("ucp-3.2"), "{}", finding.message);
+    assert!(finding.message.contains("8 of the 16") && finding.message.contains("ucp-3.2"), "{}", finding.message);
 
     let none = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &[], &facts, &Limits::default());
     assert_eq!(none.findings.iter().map(|finding| finding.code).collect::<Vec<_>>(), [&code::RULES_NOT_JUDGED]);
@@ -913,8 +913,8 @@ fn an_unknown_layout_is_reported_with_its_names() {
     assert_eq!(
         finding.message,
         format!(
-            "none of {known} rule sets recognises the layout; found 13 entries; top-level names: \\x1b\\xff, top00, top01, \
-             top02, top03, top04, top05, top06, top07, top08, ..."
+            "none of {known} rule sets recognises the layout; found 13 members (top-level names: \\x1b\\xff, top00, top01, \
+             top02, top03, top04, top05, top06, top07, top08, ...)"
         )
     );
     let none = evaluate(Vec::new(), RuleSelection::Named, &members, &complete(&members), &Limits::default());
@@ -944,8 +944,8 @@ fn the_most_specific_match_is_selected() {
         let several: Vec<&Finding> =
             evaluation.findings.iter().filter(|finding| finding.code == &code::RULES_SEVERAL).collect();
         assert_eq!(several.len(), 1);
-        assert!(several[0].message.ends_with(&format!("{selected} was selected: {reason}")), "{}", several[0].message);
-        assert!(evaluation.rule_sets[0].why.ends_with(reason));
+        assert!(several[0].message.ends_with(&format!("{selected} was selected ({reason})")), "{}", several[0].message);
+        assert!(evaluation.rule_sets[0].why.contains(reason));
     }
 }
 
@@ -1022,9 +1022,9 @@ fn counts_and_optional_rules() {
     };
     for (count, number, message) in [
         ("count.min = 3", 3, None),
-        ("count.min = 3", 2, Some("found 2 of m/* or m/1*, expected at least 3")),
+        ("count.min = 3", 2, Some("found 2 members matching m/* or m/1*, expected at least 3")),
         ("count.max = 2", 2, None),
-        ("count.max = 2", 3, Some("found 3 of m/* or m/1*, expected at most 2")),
+        ("count.max = 2", 3, Some("found 3 members matching m/* or m/1*, expected at most 2")),
         ("count.max = 2", 0, Some("m/* or m/1* is missing")),
     ] {
         let evaluation = apply(&text(count), &members(number));
@@ -1095,7 +1095,7 @@ fn the_limit_for_unique_paths_is_reported() {
             (
                 "limit/reached",
                 Severity::Error,
-                "only 2 paths were checked for duplicates, 2 were not; raise --limit unique-paths",
+                "2 paths were checked for duplicates, but 2 were not; raise `--limit unique-paths`",
                 Some("own#archive.unique")
             ),
             ("entry/duplicate", Severity::Error, "an earlier member has the same path", Some("own#archive.unique")),

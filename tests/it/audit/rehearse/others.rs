@@ -185,7 +185,7 @@ fn every_tag_of_a_registry_is_pulled() {
         content[9] ^= u8::from(path == layer);
         (path, content)
     }));
-    assert!(code == Some(1) && said.contains("2 of 2 tags cannot be pulled") && said.contains("is changed"), "{said}");
+    assert!(code == Some(1) && said.contains("2 of 2 tags cannot be pulled") && said.contains("its digest"), "{said}");
     let (code, said) = rehearse(&mut files.iter().filter(|(path, _)| !path.contains("/_manifests/tags/")).cloned());
     assert!(code == Some(3) && said.contains("0 of 0 tags"), "{said}");
 }
@@ -205,7 +205,7 @@ fn the_first_line_says_what_was_restored() {
     for (code, restored, expected) in [
         (&code::REHEARSE_TOO_SLOW, 5, "restored in 0.0 s, which is too slow"),
         (&code::REHEARSE_MISSING, 5, "the restore failed"),
-        (&code::REHEARSE_NOT_POSSIBLE, 5, "only a part could be restored"),
+        (&code::REHEARSE_NOT_POSSIBLE, 5, "only some of the data could be restored"),
         (&code::REHEARSE_NOT_POSSIBLE, 0, "not restored"),
     ] {
         let line = first_line(code, restored);

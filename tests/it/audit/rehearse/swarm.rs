@@ -293,11 +293,7 @@ fn a_folder_stands_for_the_newest_archives() {
     let folder = rehearsals.path("backups");
     std::fs::create_dir(&folder).unwrap();
     let output = rehearsals.run(&folder, &[]);
-    assert!(
-        output.status.code() == Some(3) && text(&output).contains("no archive in this folder"),
-        "{}",
-        text(&output)
-    );
+    assert!(output.status.code() == Some(3) && text(&output).contains("no archive was found"), "{}", text(&output));
     std::fs::write(folder.join("swarm-1.tgz"), "damaged, but older").unwrap();
     let older = std::fs::File::options().write(true).open(folder.join("swarm-1.tgz")).unwrap();
     older.set_modified(std::time::SystemTime::now() - Duration::from_secs(60)).unwrap();

@@ -21,7 +21,8 @@ fn backups_are_published_in_a_store() {
     let storage = storage(folder.path());
     let back_up = |name: &str, options: &[&str]| {
         let passphrase = passphrase();
-        let command = ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", TARGET, "--name", name];
+        let command =
+            ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", TARGET, "--archive-name", name];
         run(&server, &server.address, &[&command[..], &["--passphrase-file", &passphrase], options].concat())
     };
     let names = || {
@@ -54,7 +55,7 @@ fn backups_are_published_in_a_store() {
     assert!(code == 3 && !out.contains("mounted"), "{out}{error}");
 
     let (code, out, _) = back_up("one", &[]);
-    assert!(code == 4 && out.contains("one.tar.gpg exists already"), "{code} {out}");
+    assert!(code == 4 && out.contains("one.tar.gpg already exists"), "{code} {out}");
     let (code, out, error) = back_up("two", &["--keep-last", "1"]);
     assert_eq!(code, 0, "{out}{error}");
     assert_eq!(names(), ["two.tar.gpg", "two.tar.gpg.manifest.json"], "{out}");
@@ -99,9 +100,10 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
     let storage = storage(folder.path());
     let veritar = |arguments: &[&str]| run(&server, &server.address, arguments);
     let back_up = |name: &str| {
-        let command = ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", TARGET, "--name", name];
+        let command =
+            ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", TARGET, "--archive-name", name];
         let (code, out, error) =
-            veritar(&[&command[..], &["--unencrypted", "--redundancy", "1%", "--keep", "1"]].concat());
+            veritar(&[&command[..], &["--unencrypted", "--redundancy", "1%", "--keep-last", "1"]].concat());
         assert_eq!(code, 0, "{out}{error}");
     };
     let shell = |script: &str| {
@@ -125,7 +127,7 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
          curl BUCKET/healing/two.tar.vol000%2B002.par2 > two.par2; par2 repair two.par2; cmp whole two.tar",
     );
     let (code, out, error) = veritar(&["verify", &format!("{TARGET}two.tar")]);
-    assert!(code == 1 && out.contains("source/repairable") && out.contains(" 1 of"), "{code} {out}{error}");
+    assert!(code == 1 && out.contains("source/repairable") && out.contains("(1 of"), "{code} {out}{error}");
 }
 
 /// `curl` asks the store, because veritar should not confirm itself.
@@ -144,7 +146,7 @@ fn archives_can_be_locked() {
         run(&server, address, &[&command[..], options, &["--passphrase-file", &passphrase]].concat())
     };
     let back_up = |target: &str, lock: &str| {
-        back_up_by(&server.address, target, &["--name", "one", "--object-lock", lock, "--redundancy", "1%"])
+        back_up_by(&server.address, target, &["--archive-name", "one", "--object-lock", lock, "--redundancy", "1%"])
     };
     let curl = |method: &str, path: &str, options: &[&str]| {
         let url = format!("http://{}/{path}", server.address);
@@ -184,7 +186,7 @@ fn archives_can_be_locked() {
     let own = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
                <Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
     let strict = Proxy::start(&server.address, Fault::Answer("object-lock=", own));
-    let weaker = ["--name", "weaker", "--object-lock", "governance:60d"];
+    let weaker = ["--archive-name", "weaker", "--object-lock", "governance:60d"];
     let (code, out, error) = back_up_by(&strict.address, "s3://locked/nightly", &weaker);
     assert!(
         code == 4 && out.contains("--object-lock compliance:60d") && out.contains("governance:30d"),
@@ -194,18 +196,18 @@ fn archives_can_be_locked() {
     let is_allowed = |request: &String| request.starts_with("GET") || request.contains("/.veritar-refused-");
     assert!(strict.requests().iter().all(is_allowed), "{:?}", strict.requests());
     // Some stores take the question for a list, and the lock for the new content of the object.
-    let options = ["--name", "two", "--object-lock", "governance:30d", "--keep-last", "1"];
+    let options = ["--archive-name", "two", "--object-lock", "governance:30d", "--keep-last", "1"];
     let ignorant =
         Proxy::start(&server.address, Fault::Answer("object-lock=", "<ListBucketResult></ListBucketResult>"));
     let (code, out, error) = back_up_by(&ignorant.address, "s3://locked/nightly", &options);
-    assert!(code == 4 && out.contains("does not know object locks"), "{code} {out}{error}");
+    assert!(code == 4 && out.contains("does not support object locks"), "{code} {out}{error}");
     // Others accept the lock, and do nothing. The older archive, which is locked, stays.
     let idle = Proxy::start(&server.address, Fault::Answer("retention=", ""));
     let (code, out, error) = back_up_by(&idle.address, "s3://locked/nightly", &options);
     assert!(code == 4 && out.contains("the object has none") && !out.contains("deleted"), "{code} {out}{error}");
     let (code, out, error) = run(&server, &server.address, &["status", "s3://locked/nightly"]);
-    assert!(code == 1 && out.contains("was to be protected"), "{code} {out}{error}");
-    let three = ["--name", "three", "--object-lock", "governance:30d"];
+    assert!(code == 1 && out.contains("lacks the protection"), "{code} {out}{error}");
+    let three = ["--archive-name", "three", "--object-lock", "governance:30d"];
     assert_eq!(back_up_by(&server.address, "s3://locked/nightly", &three).0, 0);
     assert_eq!(run(&server, &server.address, &["status", "s3://locked/nightly"]).0, 0);
 }

@@ -89,13 +89,13 @@ fn a_named_profile_wins_in_a_container() {
     }
 
     // What only the command line of AWS can do is refused.
-    for (profile, reason) in [("assumed", "by role_arn"), ("login", "by login_session")] {
+    for (profile, reason) in [("assumed", "from role_arn"), ("login", "from login_session")] {
         let (code, text) = verify(folder.path(), "s3://backups/a.tar", &[endpoint, ("AWS_PROFILE", profile)]);
         assert!(code == 4 && text.contains(reason) && text.contains("export-credentials"), "{text}");
     }
     let count = store.requests().len();
     let (code, text) = verify(&folder.path().join("none"), "s3://backups/a.tar", &[endpoint]);
-    assert!(code == 4 && text.contains("there are no credentials"), "{text}");
+    assert!(code == 4 && text.contains("no credentials"), "{text}");
     let (code, text) = verify(folder.path(), "s3://backups/a.tar", &[endpoint, ("AWS_ACCESS_KEY_ID", "alone")]);
     assert!(code == 4 && text.contains("check the variables AWS_"), "{text}");
     assert_eq!(store.requests().len(), count);
@@ -178,5 +178,5 @@ fn a_store_may_be_busy_for_seconds() {
         ("AWS_MAX_ATTEMPTS", ""),
     ];
     let (code, text) = verify(folder.path(), "s3://backups/nightly/", &variables);
-    assert!(code == 3 && text.contains("no archive below this URL"), "{code} {text}");
+    assert!(code == 3 && text.contains("no archive was found"), "{code} {text}");
 }

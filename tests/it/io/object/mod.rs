@@ -335,7 +335,7 @@ fn faults_never_change_a_verdict(server: &Server) {
     let part = "<ListBucketResult><Name>backups</Name><KeyCount>0</KeyCount><IsTruncated>true</IsTruncated></ListBucketResult>";
     let proxy = Proxy::start(&server.address, Fault::Answer("list-type=2", part));
     let (code, out, error) = run(server, &proxy.address, &["verify", "s3://backups/corpus/"]);
-    assert!(code == 4 && out.contains("a part of the list"), "{code} {out}{error}");
+    assert!(code == 4 && out.contains("incomplete listing"), "{code} {out}{error}");
     let environment = server.environment.clone();
     let replace = move || {
         let mut command = Command::new(std::env::current_exe().unwrap());
@@ -345,11 +345,7 @@ fn faults_never_change_a_verdict(server: &Server) {
     for (name, fault, expected) in [
         ("always busy", Fault::Busy(usize::MAX), "SlowDown: Please reduce your request rate; try again later"),
         ("other range", Fault::OtherRange, "unexpected answer"),
-        (
-            "expired",
-            Fault::Expired(6),
-            "ExpiredToken: The provided token has expired; the credentials have expired: renew",
-        ),
+        ("expired", Fault::Expired(6), "ExpiredToken: The provided token has expired; renew"),
         // The last, because the archive is another one then.
         ("replaced", Fault::Before(6, Arc::new(replace)), "was replaced or removed while it was read; verify it again"),
     ] {
@@ -426,7 +422,7 @@ fn commands_read_objects(server: &Server) {
         report["archives"].as_array().unwrap().iter().map(|archive| archive["source"].to_string()).collect()
     };
     let unencrypted: Vec<String> = sources(&[]).into_iter().filter(|source| !source.contains(".gpg")).collect();
-    assert_eq!(sources(&["--exclude", "*.gpg"]), unencrypted);
+    assert_eq!(sources(&["--exclude-path", "*.gpg"]), unencrypted);
 
     let (code, out, _) = run(&["verify", "s3://backups/nothing/"]);
     assert!(code == 3 && out.contains("s3://backups/nothing/"), "{code} {out}");

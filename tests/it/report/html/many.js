@@ -1,7 +1,7 @@
 addEventListener("load", async () => {
   const step = [...document.querySelectorAll(".verdict .steps li")].find((each) => each.textContent.includes("0 bytes"));
   check(step?.textContent.includes("empty.tar"), "the step does not name the archive");
-  check(one(".findings").textContent.includes("no archive in this folder"), "an empty folder is not explained");
+  check(one(".findings").textContent.includes("no archive was found"), "an empty folder is not explained");
   const products = all(".coverage > dt").map((term) => term.textContent);
   check(products.length >= 8 && products[0] === "Not included", `coverage: ${products}`);
   // A table with a column for each product once had one letter a line.

@@ -1394,10 +1394,10 @@ fn coverage_is_that_of_the_manuals() {
         for line in &outcome.coverage {
             // Contradictions in the manual are noted.
             if ["metrics data", "volume ucp-metrics-data"].contains(&line.data.as_str()) {
-                assert!(line.note.as_deref().is_some_and(|note| note.contains("same page")), "{set}");
+                assert!(line.note.as_deref().is_some_and(|note| note.contains("vendor's manual")), "{set}");
             }
             if line.data == "volume ucp-node-certs" && set != "ucp-3.2" {
-                assert!(line.note.as_deref().is_some_and(|note| note.contains("contradicts itself")), "{set}");
+                assert!(line.note.as_deref().is_some_and(|note| note.contains("also expects")), "{set}");
             }
             // Every other backup that is named has a rule set.
             if let Some(other) = &line.covered_by {
