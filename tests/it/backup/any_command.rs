@@ -73,14 +73,14 @@ fn commands_that_fail_publish_nothing() {
         ("echo 'Error: no such container: shop'", 1, "no such container: shop"),
         ("true", 1, "0 bytes"),
         ("sleep 60", 4, "no output for 1 seconds"),
-        ("mkdir empty; tar c empty", 1, "nothing in them"),
+        ("mkdir empty; tar c empty", 1, "tar/no-files"),
     ] {
         let (code, text) = folder.back_up(&["--stall-timeout", "1", "--", "sh", "-c", command]);
         assert!(code == expected && text.contains(reason), "{command}: {code}\n{text}");
     }
     let (code, text) = folder.back_up(&["--", "no-such-program"]);
-    assert!(code == 4 && text.contains("there is no such program"), "{text}");
-    for (args, reason) in [(&["--run", "pg_dump | gzip"][..], "no shell runs"), (&[], "nothing to back up")] {
+    assert!(code == 4 && text.contains("was not found"), "{text}");
+    for (args, reason) in [(&["--run", "pg_dump | gzip"][..], "not run by a shell"), (&[], "nothing to back up")] {
         let (code, text) = folder.back_up(args);
         assert!(code == 2 && text.contains(reason), "{text}");
     }
@@ -120,7 +120,7 @@ fn folders_are_published_as_they_are_but_not_without_content() {
     let (code, text) = folder.back_up(&["--path", "lost"]);
     assert!(code == 1 && text.contains("tar/no-files"), "{text}");
     let (code, text) = folder.back_up(&["--path", "."]);
-    assert!(code == 2 && text.contains("which is backed up"), "{text}");
+    assert!(code == 2 && text.contains("is inside .,"), "{text}");
     // A damaged database in it counts.
     folder.shell("cp shop.db www; truncate -s 4096 www/shop.db");
     let (code, text) = folder.back_up(&["--path", "www"]);

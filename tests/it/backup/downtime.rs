@@ -82,11 +82,11 @@ fn an_engine_that_would_not_start_again_is_not_stopped() {
                    beginning of object key string";
     machine.script("dockerd", &format!("test \"$*\" = --validate && echo \"{invalid}\" >&2; exit 1"));
     // Docker 20.10 has no such option.
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start"]);
     set_version(&machine, "26.1.5");
-    let output = machine.backup(&["--name", "b"]);
+    let output = machine.backup(&["--archive-name", "b"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert!(text(&output).contains(invalid), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start", "dockerd"]);
@@ -128,16 +128,16 @@ fn the_swarm_keeps_its_quorum() {
     let machine = Machine::new();
     machine.set_managers(&["reachable", "reachable", "unreachable"]);
     assert_refused(&machine, &[], 4, "only 1 of the other 2 managers are reachable");
-    let output = machine.backup(&["--name", "a", "--allow-quorum-loss"]);
+    let output = machine.backup(&["--archive-name", "a", "--allow-quorum-loss"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     // Five managers can spare one more, but not two.
     machine.set_managers(&["reachable", "reachable", "reachable", "reachable", "unreachable"]);
-    assert_eq!(machine.backup(&["--name", "b"]).status.code(), Some(0));
+    assert_eq!(machine.backup(&["--archive-name", "b"]).status.code(), Some(0));
     machine.set_managers(&["reachable", "reachable", "reachable", "unreachable", "unreachable"]);
-    assert_eq!(machine.backup(&["--name", "c"]).status.code(), Some(4));
+    assert_eq!(machine.backup(&["--archive-name", "c"]).status.code(), Some(4));
     // Two managers never can; there is only a warning.
     machine.set_managers(&["reachable", "reachable"]);
-    let output = machine.backup(&["--name", "d"]);
+    let output = machine.backup(&["--archive-name", "d"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(text(&output).contains("loses its quorum"), "{}", text(&output));
 }
@@ -158,12 +158,12 @@ fn the_last_manager_without_quorum_can_be_backed_up() {
     machine.script("start", "cp \"$ROOT/waiting.json\" \"$ROOT/info.json\"");
     // The second time, the node has been waiting for the others since its start.
     for name in ["a", "b"] {
-        let output = machine.backup(&["--name", name, "--allow-quorum-loss"]);
+        let output = machine.backup(&["--archive-name", name, "--allow-quorum-loss"]);
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
         assert!(text(&output).contains("warning: the swarm has no leader"), "{}", text(&output));
         assert!(!machine.root().join("lock").exists());
     }
-    let output = machine.backup(&["--name", "c"]);
+    let output = machine.backup(&["--archive-name", "c"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert!(text(&output).contains("state pending"), "{}", text(&output));
 }
@@ -180,7 +180,7 @@ fn containers_that_docker_leaves_stopped_are_started() {
     }
     assert_eq!(started(), "");
     machine.script("stop", "test ! -e \"$ROOT/started\"");
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let printed = String::from_utf8_lossy(&output.stderr);
     let (warned, stopped) = (printed.find("backup: db, job;"), printed.find("stop the engine: stop"));
@@ -189,14 +189,14 @@ fn containers_that_docker_leaves_stopped_are_started() {
     // Also if veritar is killed.
     std::fs::remove_file(machine.root().join("started")).unwrap();
     machine.script("stop", "kill -KILL \"$PPID\"");
-    assert_eq!(machine.backup(&["--name", "b"]).status.code(), None);
+    assert_eq!(machine.backup(&["--archive-name", "b"]).status.code(), None);
     assert_eq!(started(), "container start c1 c2\n");
     // One that does not start is an error, but no reason to start the engine again.
     machine.script("stop", "");
     let docker = std::fs::read_to_string(machine.root().join("bin/docker")).unwrap();
     let failing = docker.replace("'container start') ", "'container start') echo 'no such image' >&2; exit 1; ");
     executable(&machine.root().join("bin/docker"), &failing);
-    let output = machine.backup(&["--name", "c"]);
+    let output = machine.backup(&["--archive-name", "c"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     let message = "published, but containers that were running did not start again: `docker container start c1 c2`";
     assert!(text(&output).contains(message) && text(&output).contains("no such image"), "{}", text(&output));
@@ -208,7 +208,7 @@ fn managers_are_backed_up_one_after_the_other() {
     let lock = machine.root().join("lock");
     std::fs::write(&lock, "another\n").unwrap();
     std::thread::scope(|scope| {
-        let backup = scope.spawn(|| machine.backup(&["--name", "a"]));
+        let backup = scope.spawn(|| machine.backup(&["--archive-name", "a"]));
         // The second look at the lock shows that the backup waits for it.
         let seen = machine.root().join("lock-seen");
         for _ in 0..2 {
@@ -224,7 +224,7 @@ fn managers_are_backed_up_one_after_the_other() {
     assert!(!lock.exists(), "the lock is released");
     // A run of this node that was killed has left its lock.
     std::fs::write(&lock, format!("{NODE}\n")).unwrap();
-    let output = machine.backup(&["--name", "b"]);
+    let output = machine.backup(&["--archive-name", "b"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(!lock.exists());
 }
@@ -235,7 +235,7 @@ fn a_stop_command_must_stop_the_engine() {
     // As a running engine does.
     let tasks = File::open(machine.root().join("docker/swarm/worker/tasks.db")).unwrap();
     tasks.lock().unwrap();
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert!(text(&output).contains("an engine still uses"), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start"]);
@@ -256,7 +256,7 @@ fn a_failed_start_is_tried_again() {
     machine.script("stop", "touch \"$ROOT/down\"");
     // As with a start limit of systemd.
     machine.script("start", "test $(grep -c start \"$ROOT/log\") -ge 3 || exit 1; rm \"$ROOT/down\"");
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start", "start", "start"]);
 }
@@ -268,7 +268,7 @@ fn an_engine_that_is_stopped_for_too_long_is_started() {
     machine.script("start", "rm -f \"$ROOT/down\"");
     let start = Instant::now();
     std::thread::scope(|scope| {
-        let backup = scope.spawn(|| machine.backup(&["--name", "a", "--max-downtime", "1"]));
+        let backup = scope.spawn(|| machine.backup(&["--archive-name", "a", "--max-downtime", "1"]));
         while machine.log() != ["stop", "start"] {
             assert!(start.elapsed() < Duration::from_secs(20), "{:?}", machine.log());
             std::thread::sleep(Duration::from_millis(20));
@@ -328,7 +328,7 @@ fn the_engine_runs_even_if_the_stop_command_outlives_veritar() {
     let machine = Machine::new();
     machine.script("stop", "kill -KILL \"$PPID\"; sleep 5; touch \"$ROOT/down\"; touch \"$ROOT/stopped\"");
     machine.script("start", "rm -f \"$ROOT/down\"");
-    assert_eq!(machine.backup(&["--name", "a"]).status.code(), None);
+    assert_eq!(machine.backup(&["--archive-name", "a"]).status.code(), None);
     let start = Instant::now();
     while !machine.root().join("stopped").exists() || machine.root().join("down").exists() {
         assert!(start.elapsed() < Duration::from_secs(40), "{:?}", machine.log());
@@ -343,7 +343,7 @@ fn a_killed_backup_releases_the_lock_of_the_swarm() {
     let machine = Machine::new();
     let lock = machine.root().join("lock");
     machine.script("stop", "cp \"$ROOT/lock\" \"$ROOT/was-locked\"; kill -KILL \"$PPID\"");
-    assert_eq!(machine.backup(&["--name", "a"]).status.code(), None);
+    assert_eq!(machine.backup(&["--archive-name", "a"]).status.code(), None);
     // The output of the helper has ended, too.
     assert!(machine.root().join("was-locked").exists());
     assert!(!lock.exists(), "{:?}", machine.log());
@@ -357,14 +357,14 @@ fn the_helper_of_a_killed_backup_leaves_the_next_one_alone() {
     machine.script("start", "rm -f \"$ROOT/down\"");
     machine.script("stop", "kill -KILL \"$PPID\"");
     std::thread::scope(|scope| {
-        let killed = scope.spawn(|| machine.backup(&["--name", "a"]));
+        let killed = scope.spawn(|| machine.backup(&["--archive-name", "a"]));
         let start = Instant::now();
         while machine.log() != ["stop", "start"] {
             assert!(start.elapsed() < Duration::from_secs(20), "{:?}", machine.log());
             std::thread::sleep(Duration::from_millis(20));
         }
         machine.script("stop", "touch \"$ROOT/down\"; for second in $(seq 13); do echo $second; sleep 1; done");
-        let output = machine.backup(&["--name", "b"]);
+        let output = machine.backup(&["--archive-name", "b"]);
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
         killed.join().unwrap();
     });
@@ -377,7 +377,7 @@ fn the_helper_has_a_name_of_its_own() {
     let machine = Machine::new();
     let children = "for child in $(cat /proc/$PPID/task/*/children); do cat /proc/$child/comm; done > \"$ROOT/names\"";
     machine.script("stop", children);
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let names = std::fs::read_to_string(machine.root().join("names")).unwrap();
     assert!(names.lines().any(|name| name == "restart-engine"), "{names}");

@@ -141,9 +141,11 @@ fn known_problems_of_versions_are_reported() {
     names(&mut docker, "");
     let given = DtrOptions { version: Some("3.1.5".to_owned()), replica: Some(REPLICA.to_owned()), ..options(&docker) };
     assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("backup msr"));
-    assert!(fixture.preview(&mut Dtr::new(options(&docker))).unwrap_err().contains("replica, image and version"));
+    assert!(
+        fixture.preview(&mut Dtr::new(options(&docker))).unwrap_err().contains("--replica, --image and --dtr-version")
+    );
     let given = DtrOptions { replica: Some(REPLICA.to_owned()), ..options(&docker) };
-    assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("give image and version"));
+    assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("set --image and --dtr-version"));
 }
 
 #[test]
@@ -252,8 +254,7 @@ fn a_different_replica_than_last_time_is_reported() {
     assert!(backup.published.is_some(), "{}", error_text(&backup));
     let [warning] = &backup.receipt.warnings[..] else { panic!("{:?}", backup.receipt.warnings) };
     assert!(
-        warning.contains(&format!("is of replica {OTHER}, the last one"))
-            && warning.contains(&format!("was of {REPLICA};")),
+        warning.contains(&format!("uses replica {OTHER},")) && warning.contains(&format!("used {REPLICA};")),
         "{warning}"
     );
     // Backups of a DTR with another UCP do not count.

@@ -383,7 +383,7 @@ fn preconditions_are_checked_before_anything_is_written() {
         let source = ImageSource::Directory { path: setup.data(&volume), volume: None };
         let mut images = Images::new(ImagesOptions { source, target: Some(target) });
         let text = images.inspect(&context()).unwrap_err().to_string();
-        assert!(text.contains("which is backed up"), "{text}");
+        assert!(text.contains("being backed up"), "{text}");
     }
 }
 
@@ -625,7 +625,7 @@ fn the_command_line_finds_docker_in_path() {
     assert!(file_names(&setup.target()).is_empty());
     let (code, output) = run(&setup.data(&volume), &[]);
     assert_eq!(code, 2, "{output}");
-    assert!(output.contains("which is backed up"), "{output}");
+    assert!(output.contains("being backed up"), "{output}");
     assert_eq!(output.matches("ERROR").count(), 1, "{output}");
     let data = setup.data(&volume);
     let (_, output) = run(&setup.target(), &["--dry-run", "--directory", data.to_str().unwrap()]);

@@ -60,8 +60,11 @@ impl Machine {
     fn back_up(&self, name: &str) -> (i32, String) {
         let options = ["--passphrase-file", "passphrase", "--keep-last", "1", "--notify", "./tell"];
         self.run(
-            &[&["images", "--quiet", "--directory", "registry", "--to", "target", "--name", name], &options[..]]
-                .concat(),
+            &[
+                &["images", "--quiet", "--directory", "registry", "--to", "target", "--archive-name", name],
+                &options[..],
+            ]
+            .concat(),
         )
     }
 
@@ -88,18 +91,18 @@ fn a_registry_that_shrinks_is_reported() {
     fs::remove_dir_all(blob).unwrap();
     let (code, printed) = machine.back_up("b");
     assert!(code == 0 && printed.starts_with("PASS target/b.tar.gpg: verified and published, "), "{printed}");
-    let shrunk = "new warning: the data shrank: ";
+    let shrunk = "new warning: the data shrank";
     assert!(printed.lines().next().unwrap().contains(shrunk), "{printed}");
     let told = read(&machine.at("told"));
     assert!(told.starts_with("pass PASS target/b.tar.gpg") && told.contains(shrunk), "{told}");
     let new = machine.receipt("b")["new_warnings"].clone();
-    assert!(new[0].as_str().unwrap().starts_with("the data shrank: "), "{new}");
-    assert!(new[1].as_str().unwrap().contains("a.tar.gpg stays although no --keep option names it"), "{new}");
+    assert!(new[0].as_str().unwrap().starts_with("the data shrank"), "{new}");
+    assert!(new[1].as_str().unwrap().contains("a.tar.gpg is kept"), "{new}");
     assert!(machine.receipt("a")["verdict"] == "pass", "the larger archive is still there");
     let status = veritar().current_dir(machine.0.path()).args(["status", "target"]).output().unwrap();
     let status = String::from_utf8(status.stdout).unwrap();
     assert!(
-        status.lines().any(|line| line.trim_start().starts_with("warning") && line.contains("the data shrank: ")),
+        status.lines().any(|line| line.trim_start().starts_with("warning") && line.contains("the data shrank")),
         "{status}"
     );
     // Nobody needs the same mail every night.
@@ -117,7 +120,7 @@ fn a_plan_reports_new_warnings() {
     assert_eq!(run(), (0, String::new()));
     fs::remove_dir_all(blob).unwrap();
     let (code, printed) = run();
-    assert!(code == 0 && printed.contains("; new warning: the data shrank: "), "{printed}");
+    assert!(code == 0 && printed.contains("; new warning: the data shrank"), "{printed}");
     let told = read(&machine.at("told"));
-    assert!(told.starts_with("pass PASS 1 of 1 backups published; new warning: the data shrank: "), "{told}");
+    assert!(told.starts_with("pass PASS 1 of 1 backups published; new warning: the data shrank"), "{told}");
 }

@@ -91,11 +91,11 @@ fn a_failure_is_passed_to_the_notifier() {
     let machine = Machine::new();
     machine.script("tell", NOTIFIER);
     let notify = ["--notify", "tell 'two words' $HOME"];
-    let output = machine.backup(&[&["--name", "good"], &notify[..]].concat());
+    let output = machine.backup(&[&["--archive-name", "good"], &notify[..]].concat());
     assert_eq!((output.status.code(), read(&machine, "input").as_str()), (Some(0), ""), "{}", text(&output));
 
     machine.spoil();
-    let output = machine.backup(&[&["--name", "bad"], &notify[..]].concat());
+    let output = machine.backup(&[&["--archive-name", "bad"], &notify[..]].concat());
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
     // Its output must not mix with a receipt on standard output.
     assert!(String::from_utf8_lossy(&output.stderr).contains("notified\n"), "{}", text(&output));
@@ -175,17 +175,17 @@ fn a_failed_notifier_is_only_a_warning() {
     let machine = Machine::new();
     machine.script("tell", "exit 7");
     for (name, command, reason) in [("a", "tell", "exit status: 7"), ("b", "no-such-program", "No such file")] {
-        let output = machine.backup(&["--name", name, "--notify-on", "always", "--notify", command]);
+        let output = machine.backup(&["--archive-name", name, "--notify-on", "always", "--notify", command]);
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
         let warning = format!("warning: notification by `{command}` failed: {reason}");
         assert!(String::from_utf8_lossy(&output.stderr).contains(&warning), "{}", text(&output));
     }
     // Port 9 is reserved for a service that nobody runs.
-    let output = machine.backup(&["--name", "c", "--ping", &format!("http://127.0.0.1:9/{UUID}")]);
+    let output = machine.backup(&["--archive-name", "c", "--ping", &format!("http://127.0.0.1:9/{UUID}")]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(text(&output).contains("warning: ping to http://127.0.0.1:9 failed: no connection"), "{}", text(&output));
     assert!(!text(&output).contains(UUID), "{}", text(&output));
-    let output = machine.backup(&["--name", "d", "--ping", &format!("htp://127.0.0.1/{UUID}")]);
+    let output = machine.backup(&["--archive-name", "d", "--ping", &format!("htp://127.0.0.1/{UUID}")]);
     assert_eq!(output.status.code(), Some(2), "{}", text(&output));
     assert!(!text(&output).contains(UUID) && machine.names().len() == 6, "{}", text(&output));
 }
@@ -194,7 +194,7 @@ fn a_failed_notifier_is_only_a_warning() {
 fn a_monitor_is_pinged_only_while_the_engine_runs() {
     let machine = Machine::new();
     let monitor = Monitor::start(&machine, false, "200 OK");
-    assert_eq!(machine.backup(&["--name", "good", "--ping", &monitor.url]).status.code(), Some(0));
+    assert_eq!(machine.backup(&["--archive-name", "good", "--ping", &monitor.url]).status.code(), Some(0));
     let request = |method: &str, end: &str| format!("{method} /{UUID}{end} HTTP/1.1");
     let requests = monitor.requests(2);
     let expected = [
@@ -206,7 +206,7 @@ fn a_monitor_is_pinged_only_while_the_engine_runs() {
     machine.spoil();
     let file = machine.root().join("ping");
     std::fs::write(&file, format!("{}\n", monitor.url)).unwrap();
-    let output = machine.backup(&["--name", "bad", "--ping-file", file.to_str().unwrap()]);
+    let output = machine.backup(&["--archive-name", "bad", "--ping-file", file.to_str().unwrap()]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
     assert!(!text(&output).contains(UUID), "{}", text(&output));
     let requests = monitor.requests(4);
@@ -225,7 +225,7 @@ fn a_monitor_is_pinged_over_tls() {
     std::fs::write(&ca, &monitor.ca).unwrap();
     let backup = |name: &str, ca: &std::path::Path| {
         let mut command = machine.program();
-        machine.arguments(&mut command, &["--name", name, "--quiet", "--ping", &monitor.url]);
+        machine.arguments(&mut command, &["--archive-name", name, "--quiet", "--ping", &monitor.url]);
         command.env("SSL_CERT_FILE", ca).output().unwrap()
     };
     let output = backup("a", &ca);
@@ -243,7 +243,7 @@ fn a_monitor_is_pinged_over_tls() {
 fn a_rejected_ping_is_a_warning() {
     let machine = Machine::new();
     let monitor = Monitor::start(&machine, false, "404 Not Found");
-    let output = machine.backup(&["--name", "a", "--ping", &monitor.url]);
+    let output = machine.backup(&["--archive-name", "a", "--ping", &monitor.url]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(text(&output).contains("it returned 404; check that the URL"), "{}", text(&output));
     // Only temporary errors are retried.
@@ -258,7 +258,7 @@ fn a_ping_that_does_not_count_is_a_warning() {
     {
         let machine = Machine::new();
         let monitor = Monitor::start(&machine, false, answer);
-        let output = machine.backup(&["--name", name, "--ping", &monitor.url]);
+        let output = machine.backup(&["--archive-name", name, "--ping", &monitor.url]);
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
         assert_eq!(text(&output).contains("it did not count the ping"), !is_accepted, "{}", text(&output));
         assert!(!text(&output).contains(UUID), "{}", text(&output));
@@ -272,7 +272,7 @@ fn a_cancelled_run_is_reported() {
     machine.script("tell", NOTIFIER);
     machine.script("stop", "sleep 30");
     let mut command = machine.program();
-    machine.arguments(&mut command, &["--name", "a", "--notify", "tell", "--ping", &monitor.url]);
+    machine.arguments(&mut command, &["--archive-name", "a", "--notify", "tell", "--ping", &monitor.url]);
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let until = Instant::now() + Duration::from_secs(20);
     while machine.log() != ["stop"] && Instant::now() < until {
@@ -315,7 +315,7 @@ fn a_plan_is_reported_once() {
     assert!(text(&output).starts_with("ERROR 0 of 1 backups published; not run: swarm\n"), "{}", text(&output));
     let report: serde_json::Value = serde_json::from_str(&read(&machine, "input")).unwrap();
     assert_eq!((&report["verdict"], report["backups"].as_array().unwrap().len()), (&"error".into(), 1));
-    assert!(monitor.requests(4)[3].1.contains("exists already"));
+    assert!(monitor.requests(4)[3].1.contains("already exists"));
     // A plan with a mistake runs nothing, and is reported, too.
     write("nmae = \"c\"\n");
     assert_eq!(run().status.code(), Some(2));
@@ -328,16 +328,16 @@ fn a_plan_is_reported_once() {
 fn quiet_prints_only_failures() {
     let machine = Machine::new();
     protect_passphrase(&machine);
-    let output = machine.backup(&["--name", "a", "--quiet"]);
+    let output = machine.backup(&["--archive-name", "a", "--quiet"]);
     assert_eq!((output.status.code(), text(&output).as_str()), (Some(0), "\n"));
     // A receipt that was asked for is not progress.
-    let output = machine.backup(&["--name", "b", "--quiet", "--format", "json"]);
+    let output = machine.backup(&["--archive-name", "b", "--quiet", "--format", "json"]);
     assert!(output.stdout.starts_with(b"{") && output.stderr.is_empty(), "{}", text(&output));
     machine.spoil();
-    let output = machine.backup(&["--name", "c", "--quiet"]);
+    let output = machine.backup(&["--archive-name", "c", "--quiet"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(text(&output).contains("FAIL c.tar.gpg: not published"), "{}", text(&output));
     machine.script("stop", "echo 'no such unit' >&2; exit 5");
-    let output = machine.backup(&["--name", "d", "--quiet"]);
+    let output = machine.backup(&["--archive-name", "d", "--quiet"]);
     assert!(output.status.code() == Some(4) && text(&output).contains("no such unit"), "{}", text(&output));
 }

@@ -213,7 +213,7 @@ fn archives_of_a_replaced_cluster_are_kept_and_reported() {
     for name in ["d", "e", "f"] {
         let result = back_up(name, "new", 0);
         let [warning] = &result.receipt.warnings[..] else { panic!("{:?}", result.receipt.warnings) };
-        assert!(warning.starts_with("archives of this host in another series, lost: 2;"), "{warning}");
+        assert!(warning.contains("series lost (2 in total)"), "{warning}");
     }
     let archives: Vec<_> = file_names(folder).into_iter().filter(|name| name.ends_with(".tar")).collect();
     assert_eq!(archives, ["b.tar", "c.tar", "e.tar", "f.tar"]);
@@ -250,10 +250,7 @@ fn data_that_shrank_in_the_same_series_stop_the_retention() {
     let archives: Vec<_> = file_names(folder).into_iter().filter(|name| !name.ends_with(".json")).collect();
     assert_eq!(archives, ["b.tar.gz", "d.tar", "e.tar"]);
     // The new size is the usual one by now.
-    assert!(
-        warnings.len() == 1 && warnings[0].contains("b.tar.gz stays although no --keep option names it"),
-        "{warnings:?}"
-    );
+    assert!(warnings.len() == 1 && warnings[0].contains("b.tar.gz is kept"), "{warnings:?}");
 }
 
 #[test]
@@ -276,7 +273,7 @@ fn a_run_waits_for_the_lock_until_its_time_is_over_or_it_is_stopped() {
     for seconds in [0, 1] {
         let start = Instant::now();
         let message = error_text(&run(seconds, &context(0)));
-        assert!(message.starts_with("another run is using this folder"), "{message}");
+        assert!(message.contains(".veritar.lock is locked"), "{message}");
         assert!(start.elapsed() >= Duration::from_secs(seconds));
     }
     let stopped = context(0);
@@ -309,15 +306,16 @@ fn previous(backup: &BackupResult) -> Option<&str> {
     backup.receipt.facts.get("previous").map(String::as_str)
 }
 
-/// The findings of the size rule.
-fn size_findings(backup: &BackupResult) -> Vec<(&str, &str)> {
+/// The findings of the size rule, each with its code and the figures in its message.
+fn size_findings(backup: &BackupResult) -> Vec<(&str, Vec<f64>)> {
+    let figures = |message: &str| message.split(' ').filter_map(|word| word.parse().ok()).collect();
     let findings = &backup.outcome.as_ref().unwrap().findings;
     let size_findings =
         findings.iter().filter(|finding| finding.rule.as_deref() == Some("mine#archive.min-size-ratio"));
-    size_findings.map(|finding| (finding.code.id, finding.message.as_str())).collect()
+    size_findings.map(|finding| (finding.code.id, figures(&finding.message))).collect()
 }
 
-const NOTHING_BEFORE: [(&str, &str); 1] = [("rule/unmatched", "size not compared: no previous archive (--previous)")];
+const NOTHING_BEFORE: [(&str, Vec<f64>); 1] = [("rule/unmatched", Vec::new())];
 
 #[test]
 fn a_much_smaller_archive_fails() {
@@ -331,10 +329,7 @@ fn a_much_smaller_archive_fails() {
     let small = back_up_bytes(folder, "b", 8 * 512, "error");
     assert!(small.published.is_none() && small.errors.is_empty(), "{}", error_text(&small));
     assert_eq!(small.outcome.as_ref().unwrap().verdict, Verdict::Fail);
-    assert_eq!(
-        size_findings(&small),
-        [("rule/shrunk", "the archive has 5632 bytes, less than 0.5 of the previous 11776")]
-    );
+    assert_eq!(size_findings(&small), [("rule/shrunk", vec![5_632.0, 0.5, 11_776.0])]);
     assert_eq!(previous(&small), Some("a.tar"));
     // Failed archives are not compared with.
     let again = back_up_bytes(folder, "c", 8 * 512, "error");
@@ -355,10 +350,7 @@ fn a_much_smaller_archive_passes_with_a_warning() {
     back_up_bytes(target.path(), "a", 10_000, "warning");
     let small = back_up_bytes(target.path(), "b", 0, "warning");
     assert!(small.is_success(), "{}", error_text(&small));
-    assert_eq!(
-        size_findings(&small),
-        [("rule/shrunk", "the archive has 1536 bytes, less than 0.5 of the previous 11776")]
-    );
+    assert_eq!(size_findings(&small), [("rule/shrunk", vec![1_536.0, 0.5, 11_776.0])]);
     assert_eq!(previous(&back_up_bytes(target.path(), "c", 0, "warning")), Some("b.tar"));
 }
 
@@ -423,9 +415,6 @@ fn archives_for_other_recipients_are_compared_before_encryption() {
     // The compressed archive is much smaller than the size that is compared.
     assert!(written < 512 * 50, "{written}");
     let small = encrypted("b", 512 * 200);
-    assert_eq!(
-        size_findings(&small),
-        [("rule/shrunk", "the archive has 103936 bytes, less than 0.5 of the previous 1025536")]
-    );
+    assert_eq!(size_findings(&small), [("rule/shrunk", vec![103_936.0, 0.5, 1_025_536.0])]);
     assert_eq!(previous(&small), Some("a.tar.gz.gpg"));
 }

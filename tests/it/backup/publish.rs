@@ -181,9 +181,7 @@ fn read_back_needs_a_digest_and_can_use_that_of_the_sidecar() {
     let target = tempfile::tempdir().unwrap();
     let folder = TargetDirectory::lock(target.path()).unwrap();
     let no_digest = String::from_utf8(receipt()).unwrap().replace("sha256", "md5").into_bytes();
-    for (receipt, damage, reason) in
-        [(&no_digest, false, "no digest is known"), (&receipt(), true, "checksum mismatch")]
-    {
+    for (receipt, damage, reason) in [(&no_digest, false, "no digest"), (&receipt(), true, "checksum mismatch")] {
         let (mut archive, mut writer) = folder.create_archive(NAME, None, HashAlgorithms::NONE).unwrap();
         writer.write_all(&content()).unwrap();
         let written = writer.finish().unwrap();
@@ -458,7 +456,7 @@ fn a_folder_that_is_removed_or_replaced_gets_no_archive() {
     let (mut archive, written) = write(&folder, NAME, &content());
     fs::remove_dir_all(&target).unwrap();
     let error = archive.publish(written, &receipt(), ReadBack::No).unwrap_err();
-    assert!(error.to_string().contains("is its disk mounted?"), "{error}");
+    assert!(error.to_string().contains("disk is mounted"), "{error}");
     archive.keep_failed(b"{}").unwrap_err();
     assert!(!target.exists());
     TargetDirectory::lock(&target).unwrap_err();
@@ -471,7 +469,7 @@ fn a_folder_that_is_removed_or_replaced_gets_no_archive() {
     fs::rename(&target, &moved).unwrap();
     fs::create_dir(&target).unwrap();
     let error = archive.publish(written, &receipt(), ReadBack::No).unwrap_err();
-    assert!(error.to_string().contains("was moved or covered by a mount"), "{error}");
+    assert!(error.to_string().contains("moved or hidden"), "{error}");
     drop(archive);
     assert_empty(&moved);
     assert!(names(&target).is_empty());

@@ -285,7 +285,7 @@ fn a_failed_call_publishes_nothing_or_everything() {
     assert!(log.matches("EIO at ").count() >= 15, "{log}");
     // The archive and the receipt; the folder three times.
     assert!(log.matches("failed to fsync /").count() >= 2, "{log}");
-    assert!(log.matches("failed to fsync folder").count() >= 3, "{log}");
+    assert!(log.matches("failed to fsync directory").count() >= 3, "{log}");
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn an_archive_that_cannot_be_withdrawn_is_reported() {
     let injections =
         [format!("fsync:error=EIO:when={}", sync.nth), format!("renameat2:error=EIO:when={}+", name.nth + 1)];
     let output = under_strace(target.path(), &injections).output.unwrap();
-    assert!(output.contains("failed to fsync folder"), "{output}");
+    assert!(output.contains("failed to fsync directory"), "{output}");
     assert!(output.contains("could not be withdrawn") && output.contains(NAME), "{output}");
     // It has no receipt, though.
     let files = check_folder(target.path(), "a failed withdrawal");

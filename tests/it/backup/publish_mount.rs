@@ -45,12 +45,12 @@ fn a_folder_below_an_unmounted_mount_point_is_refused() {
         fs::write(&fstab, harmless).unwrap();
         assert_eq!(problem(&folder, &fstab, None), None);
     }
-    assert!(problem(&disk.join("none"), &fstab, None).unwrap().contains("is its disk mounted?"));
+    assert!(problem(&disk.join("none"), &fstab, None).unwrap().contains("disk is mounted"));
 
     let required = problem(&folder, &fstab, Some(&disk)).unwrap();
-    assert!(required.ends_with("backup disk is not mounted, but required: mount it first"), "{required}");
+    assert!(required.contains("backup disk is not mounted, although --require-mount"), "{required}");
     let elsewhere = problem(&folder, &fstab, Some(&root.join("other"))).unwrap();
-    assert!(elsewhere.contains("other does not hold"), "{elsewhere}");
+    assert!(elsewhere.contains("other does not contain"), "{elsewhere}");
 
     fs::write(&fstab, line(&escaped)).unwrap();
     let test = "a_folder_below_an_unmounted_mount_point_is_refused";
@@ -80,7 +80,7 @@ fn nothing_is_stopped_or_written_while_the_disk_is_not_mounted() {
         let mut command = wrapper("unshare");
         command.args(["--mount", "sh", "-c", &format!("mount --bind \"$0\" /etc/fstab && {script}")]).arg(&fstab);
         command.arg(VERITAR);
-        machine.arguments(&mut command, &["--name", "a"]);
+        machine.arguments(&mut command, &["--archive-name", "a"]);
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
     };

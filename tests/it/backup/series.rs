@@ -246,7 +246,10 @@ fn damaged_decisions_stop_no_backup_and_delete_nothing() {
         for command in [&["series", path, "--accept", "product/web/srv/web"][..], &["prune", path, "--keep-last", "1"]]
         {
             let (code, _, error) = run(command);
-            assert!(code == 4 && error.contains(".veritar-series.json") && error.contains("mend it"), "{error}");
+            assert!(
+                code == 4 && error.contains(".veritar-series.json") && error.contains("correct the file"),
+                "{error}"
+            );
         }
         let (code, out, _) = run(&["status", path]);
         assert!(code != 0 && out.contains(".veritar-series.json"), "{out}");

@@ -66,7 +66,8 @@ fn the_age_of_the_last_good_backup_decides() {
     folder.receipt("u1.tar", "ucp", "ucp-a", 1, 3 * DAY + 60, "pass");
     let (code, out) = folder.status(&[]);
     assert_eq!(code, 0, "{out}");
-    for arguments in [&["--max-age", "4"][..], &["--max-age", "73h"], &["--max-age", "26h", "--ignore", "ucp"]] {
+    for arguments in [&["--max-age", "4"][..], &["--max-age", "73h"], &["--max-age", "26h", "--ignore-cluster", "ucp"]]
+    {
         let (code, out) = folder.status(&[arguments, &["--quiet"]].concat());
         assert_eq!((code, out.as_str()), (0, ""), "{arguments:?}");
     }
@@ -75,8 +76,10 @@ fn the_age_of_the_last_good_backup_decides() {
     assert!(out.starts_with("FAIL 2 series of backups: 1 good\n\n"), "{out}");
     assert!(out.ends_with("\nFAIL 2 series of backups: 1 good\n"), "{out}");
     assert!(out.contains("PASS swarm-a: last good backup 5 hours ago\n"), "{out}");
-    let failed = "FAIL ucp-a: last good backup 3 days ago: the last good backup is older than 26 hours; if it is not made any more, leave it out with --ignore, or end it with `veritar series`\n";
-    assert!(out.contains(failed), "{out}");
+    let failed = out.lines().find(|line| line.starts_with("FAIL ucp-a: ")).expect(&out);
+    for fact in ["3 days ago", "older than 26 hours", "--ignore-cluster", "veritar series"] {
+        assert!(failed.contains(fact), "{fact}: {out}");
+    }
     assert!(out.contains("s2.tar, 2.0 KiB\n") && out.contains("2 good archives\n"), "{out}");
 }
 
@@ -95,7 +98,7 @@ fn what_is_missing_or_unknown_never_passes() {
     for missing in ["2", "swarm-b", "ucp"] {
         assert_eq!(code(&["--expect", missing]), 1, "{missing}");
     }
-    assert_eq!(code(&["--ignore", "swarm-a"]), 3, "nothing left to judge");
+    assert_eq!(code(&["--ignore-cluster", "swarm-a"]), 3, "nothing left to judge");
     assert_eq!(run(&["status", folder.path().to_str().unwrap(), "no-such-folder"]).0, 4);
 
     // A run that did not pass, and an archive that was truncated or deleted after it passed.

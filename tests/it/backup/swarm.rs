@@ -165,7 +165,7 @@ impl Machine {
 #[test]
 fn a_good_backup_is_published_with_a_receipt() {
     let machine = Machine::new();
-    let output = machine.backup(&["--name", "a", "--compress", "zstd:1", "--verbose"]);
+    let output = machine.backup(&["--archive-name", "a", "--compress", "zstd:1", "--verbose"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start"]);
     assert_eq!(machine.names(), ["a.tar.zst.gpg", "a.tar.zst.gpg.manifest.json"]);
@@ -215,7 +215,7 @@ fn the_default_name_has_product_version_host_and_time() {
 #[test]
 fn a_dry_run_changes_nothing() {
     let machine = Machine::new();
-    let output = machine.backup(&["--name", "a", "--dry-run", "--read-back"]);
+    let output = machine.backup(&["--archive-name", "a", "--dry-run", "--read-back"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert_eq!(machine.log(), [""; 0]);
     assert_eq!(std::fs::read_dir(machine.target()).unwrap().count(), 0);
@@ -232,19 +232,19 @@ fn a_dry_run_changes_nothing() {
 fn failed_archives_are_not_published() {
     let machine = Machine::new();
     std::fs::remove_file(machine.root().join("docker/swarm/certificates/swarm-root-ca.crt")).unwrap();
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start"]);
     assert_eq!(machine.names(), ["a.tar.gpg.failed", "a.tar.gpg.failed.json"]);
     let report = std::fs::read(machine.target().join("a.tar.gpg.failed.json")).unwrap();
     let report: serde_json::Value = serde_json::from_slice(&report).unwrap();
     assert_eq!(report["verdict"], "fail");
-    assert_eq!(machine.backup(&["--name", "a", "--discard-failed"]).status.code(), Some(1));
+    assert_eq!(machine.backup(&["--archive-name", "a", "--discard-failed"]).status.code(), Some(1));
     assert_eq!(machine.names(), ["a.tar.gpg.failed", "a.tar.gpg.failed.json"]);
     // The directory of a worker is valid, but not a backup of a swarm.
     std::fs::write(machine.root().join("docker/swarm/certificates/swarm-root-ca.crt"), "").unwrap();
     std::fs::remove_dir_all(machine.root().join("docker/swarm/raft")).unwrap();
-    assert_eq!(machine.backup(&["--name", "b", "--discard-failed"]).status.code(), Some(1));
+    assert_eq!(machine.backup(&["--archive-name", "b", "--discard-failed"]).status.code(), Some(1));
     assert_eq!(machine.names().len(), 2);
 }
 
@@ -274,7 +274,7 @@ fn only_engines_of_managers_are_stopped() {
 fn a_failed_stop_command_is_undone() {
     let machine = Machine::new();
     machine.script("stop", "echo 'no such unit' >&2; exit 5");
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert!(text(&output).contains("no such unit"), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start"]);
@@ -288,7 +288,7 @@ fn an_engine_that_does_not_start_is_reported_beside_a_good_archive() {
     machine.script("stop", "touch \"$ROOT/down\"");
     machine.script("tell", "echo \"$(grep -c '^start$' \"$ROOT/log\") $VERITAR_SUMMARY\" >> \"$ROOT/told\"");
     // The alarm is shown all the same, because someone must act.
-    let output = machine.backup(&["--name", "a", "--quiet", "--notify", "tell"]);
+    let output = machine.backup(&["--archive-name", "a", "--quiet", "--notify", "tell"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert_eq!(machine.names(), ["a.tar.gpg", "a.tar.gpg.manifest.json"]);
     machine.assert_archives_are_valid();
@@ -325,11 +325,11 @@ fn a_dry_run_without_the_engine_names_its_steps() {
 #[test]
 fn an_existing_archive_is_not_overwritten_and_stops_nothing() {
     let machine = Machine::new();
-    assert_eq!(machine.backup(&["--name", "a"]).status.code(), Some(0));
+    assert_eq!(machine.backup(&["--archive-name", "a"]).status.code(), Some(0));
     let before = std::fs::read(machine.target().join("a.tar.gpg")).unwrap();
-    let output = machine.backup(&["--name", "a"]);
+    let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
-    assert!(text(&output).contains("exists already"), "{}", text(&output));
+    assert!(text(&output).contains("already exists"), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start"]);
     assert_eq!(std::fs::read(machine.target().join("a.tar.gpg")).unwrap(), before);
 }
@@ -338,11 +338,11 @@ fn an_existing_archive_is_not_overwritten_and_stops_nothing() {
 fn concurrent_runs_in_a_folder_are_rejected() {
     let machine = Machine::new();
     machine.script("stop", "while ! test -e \"$ROOT/go\"; do sleep 0.05; done");
-    let first = machine.command(&["--name", "a"]).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let first = machine.command(&["--archive-name", "a"]).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     wait_for("the first stops the engine", || machine.log() == ["stop"]);
-    let second = machine.backup(&["--name", "b"]);
+    let second = machine.backup(&["--archive-name", "b"]);
     assert_eq!(second.status.code(), Some(4), "{}", text(&second));
-    assert!(text(&second).contains("another run is using this folder"), "{}", text(&second));
+    assert!(text(&second).contains(".veritar.lock is locked"), "{}", text(&second));
     assert_eq!(machine.log(), ["stop"]);
     std::fs::write(machine.root().join("go"), "").unwrap();
     assert_eq!(first.wait_with_output().unwrap().status.code(), Some(0));
@@ -353,18 +353,18 @@ fn concurrent_runs_in_a_folder_are_rejected() {
 fn keep_deletes_old_archives_after_a_newer_one_passed() {
     let machine = Machine::new();
     for name in ["a", "b", "c"] {
-        assert_eq!(machine.backup(&["--name", name]).status.code(), Some(0));
+        assert_eq!(machine.backup(&["--archive-name", name]).status.code(), Some(0));
     }
     // A failed backup deletes nothing.
     let certificate = machine.root().join("docker/swarm/certificates/swarm-root-ca.crt");
     let good = std::fs::read(&certificate).unwrap();
     std::fs::remove_file(&certificate).unwrap();
-    assert_eq!(machine.backup(&["--name", "d", "--keep", "1", "--discard-failed"]).status.code(), Some(1));
+    assert_eq!(machine.backup(&["--archive-name", "d", "--keep-last", "1", "--discard-failed"]).status.code(), Some(1));
     assert_eq!(machine.names().len(), 6);
     std::fs::write(&certificate, good).unwrap();
-    let preview = machine.backup(&["--name", "e", "--keep", "2", "--dry-run"]);
+    let preview = machine.backup(&["--archive-name", "e", "--keep-last", "2", "--dry-run"]);
     assert!(text(&preview).contains("delete "), "{}", text(&preview));
-    let output = machine.backup(&["--name", "e", "--keep", "2"]);
+    let output = machine.backup(&["--archive-name", "e", "--keep-last", "2"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let left: Vec<_> = machine.names().into_iter().filter(|name| name.ends_with(".gpg")).collect();
     assert_eq!(left, ["c.tar.gpg", "e.tar.gpg"]);
@@ -376,7 +376,7 @@ fn keep_deletes_old_archives_after_a_newer_one_passed() {
 fn an_empty_name_of_the_series_does_not_count() {
     let machine = Machine::new();
     let family = |name: &str, options: &[&str]| {
-        let output = machine.backup(&[&["--name", name, "--format", "json"], options].concat());
+        let output = machine.backup(&[&["--archive-name", name, "--format", "json"], options].concat());
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
         serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["family"].as_str().unwrap().to_owned()
     };
@@ -395,11 +395,11 @@ fn a_severity_option_lets_one_smaller_backup_pass() {
     // Much larger than all other files.
     let large = machine.root().join("docker/swarm/large");
     std::fs::write(&large, vec![b'l'; 4 << 20]).unwrap();
-    let output = machine.backup(&[&["--name", "a"], &rules[..]].concat());
+    let output = machine.backup(&[&["--archive-name", "a"], &rules[..]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     std::fs::remove_file(large).unwrap();
     for name in ["b", "c"] {
-        let output = machine.backup(&[&["--name", name, "--discard-failed"], &rules[..]].concat());
+        let output = machine.backup(&[&["--archive-name", name, "--discard-failed"], &rules[..]].concat());
         assert_eq!(output.status.code(), Some(1), "{}", text(&output));
         assert!(
             text(&output).contains("rule/shrunk") && text(&output).contains("previous  a.tar.gpg"),
@@ -407,9 +407,9 @@ fn a_severity_option_lets_one_smaller_backup_pass() {
             text(&output)
         );
     }
-    let output = machine.backup(&[&["--name", "d", "--severity", "rule/shrunk=warning"], &rules[..]].concat());
+    let output = machine.backup(&[&["--archive-name", "d", "--severity", "rule/shrunk=warning"], &rules[..]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let output = machine.backup(&[&["--name", "e"], &rules[..]].concat());
+    let output = machine.backup(&[&["--archive-name", "e"], &rules[..]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(text(&output).contains("previous  d.tar.gpg"), "{}", text(&output));
 }
@@ -417,16 +417,16 @@ fn a_severity_option_lets_one_smaller_backup_pass() {
 #[test]
 fn keep_failed_deletes_old_failed_archives() {
     let machine = Machine::new();
-    assert_eq!(machine.backup(&["--name", "good"]).status.code(), Some(0));
+    assert_eq!(machine.backup(&["--archive-name", "good"]).status.code(), Some(0));
     machine.spoil();
     for name in ["a", "b", "c"] {
-        assert_eq!(machine.backup(&["--name", name]).status.code(), Some(1));
+        assert_eq!(machine.backup(&["--archive-name", name]).status.code(), Some(1));
     }
     let failed = || machine.names().into_iter().filter(|name| name.contains(".failed")).collect::<Vec<_>>();
     assert_eq!(failed().len(), 6, "without --keep-failed, nothing is deleted");
-    let preview = machine.backup(&["--name", "d", "--keep-failed", "2", "--dry-run"]);
+    let preview = machine.backup(&["--archive-name", "d", "--keep-failed", "2", "--dry-run"]);
     assert!(text(&preview).contains("delete ") && text(&preview).contains("a.tar.gpg.failed\n"), "{}", text(&preview));
-    let preview = machine.backup(&["--name", "d", "--keep-failed", "1", "--dry-run", "--format", "json"]);
+    let preview = machine.backup(&["--archive-name", "d", "--keep-failed", "1", "--dry-run", "--format", "json"]);
     let preview: serde_json::Value = serde_json::from_slice(&preview.stdout).unwrap();
     let at = |name: &str| machine.target().join(name).to_str().unwrap().to_owned();
     assert!(preview["steps"][0]["action"].is_string() && preview["queries"][0]["command"].is_string(), "{preview:#}");
@@ -434,17 +434,17 @@ fn keep_failed_deletes_old_failed_archives() {
     assert_eq!(preview["expired_failed"], serde_json::json!([at("a.tar.gpg.failed"), at("b.tar.gpg.failed")]));
     assert_eq!(failed().len(), 6, "a dry run deletes nothing");
     // After a failed verification.
-    let output = machine.backup(&["--name", "d", "--keep-failed", "2"]);
+    let output = machine.backup(&["--archive-name", "d", "--keep-failed", "2"]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
     assert!(text(&output).contains("deleted   "), "{}", text(&output));
     assert_eq!(failed(), ["c.tar.gpg.failed", "c.tar.gpg.failed.json", "d.tar.gpg.failed", "d.tar.gpg.failed.json"]);
     // After a run that left only a receipt.
     machine.script("stop", "exit 5");
-    assert_eq!(machine.backup(&["--name", "e", "--keep-failed", "2"]).status.code(), Some(4));
+    assert_eq!(machine.backup(&["--archive-name", "e", "--keep-failed", "2"]).status.code(), Some(4));
     assert_eq!(failed(), ["d.tar.gpg.failed", "d.tar.gpg.failed.json", "e.tar.gpg.failed.json"]);
     // A run that cannot query the engine leaves nothing and deletes nothing.
     machine.script("docker", "exit 3");
-    assert_eq!(machine.backup(&["--name", "f", "--keep-failed", "1"]).status.code(), Some(4));
+    assert_eq!(machine.backup(&["--archive-name", "f", "--keep-failed", "1"]).status.code(), Some(4));
     assert_eq!(failed().len(), 3);
     // The good archive is untouched.
     machine.assert_archives_are_valid();
@@ -458,10 +458,10 @@ fn keep_failed_applies_after_a_successful_backup() {
     let good = std::fs::read(&certificate).unwrap();
     machine.spoil();
     for name in ["a", "b"] {
-        assert_eq!(machine.backup(&["--name", name]).status.code(), Some(1));
+        assert_eq!(machine.backup(&["--archive-name", name]).status.code(), Some(1));
     }
     std::fs::write(&certificate, good).unwrap();
-    let output = machine.backup(&["--name", "c", "--keep-failed", "1"]);
+    let output = machine.backup(&["--archive-name", "c", "--keep-failed", "1"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let left = ["b.tar.gpg.failed", "b.tar.gpg.failed.json", "c.tar.gpg", "c.tar.gpg.manifest.json"];
     assert_eq!(machine.names(), left);
@@ -485,14 +485,14 @@ fn faults_while_deleting_leave_no_failed_archive_without_receipt() {
             let machine = Machine::new();
             machine.spoil();
             for name in ["a", "b"] {
-                assert_eq!(machine.backup(&["--name", name]).status.code(), Some(1));
+                assert_eq!(machine.backup(&["--archive-name", name]).status.code(), Some(1));
             }
             let mut strace = wrapper("strace");
             strace
                 .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=unlinkat", "-e"])
                 .arg(format!("inject=unlinkat:{fault}:when={nth}"))
                 .arg(VERITAR);
-            machine.arguments(&mut strace, &["--name", "c", "--keep-failed", "1"]);
+            machine.arguments(&mut strace, &["--archive-name", "c", "--keep-failed", "1"]);
             let output = strace.output().unwrap();
             let has = |name: &str| machine.names().iter().any(|there| there == name);
             for name in ["a", "b", "c"].map(|name| format!("{name}.tar.gpg.failed")) {
@@ -509,7 +509,7 @@ fn faults_while_deleting_leave_no_failed_archive_without_receipt() {
                     text(&output)
                 );
             }
-            assert_eq!(machine.backup(&["--name", "d", "--keep-failed", "1"]).status.code(), Some(1));
+            assert_eq!(machine.backup(&["--archive-name", "d", "--keep-failed", "1"]).status.code(), Some(1));
             assert_eq!(machine.names(), ["d.tar.gpg.failed", "d.tar.gpg.failed.json"], "{fault} {nth}");
         }
         assert!(met >= by_tier(1, 3), "{fault}: only {met} faults had an effect");
@@ -526,13 +526,13 @@ fn keep_failed_deletes_nothing_if_the_new_result_is_not_on_disk() {
     for nth in (1..=6).step_by(by_tier(2, 1)) {
         let machine = Machine::new();
         machine.spoil();
-        assert_eq!(machine.backup(&["--name", "a"]).status.code(), Some(1));
+        assert_eq!(machine.backup(&["--archive-name", "a"]).status.code(), Some(1));
         let mut strace = wrapper("strace");
         strace
             .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync", "-e"])
             .arg(format!("inject=fsync:error=EIO:when={nth}"))
             .arg(VERITAR);
-        machine.arguments(&mut strace, &["--name", "b", "--keep-failed", "1"]);
+        machine.arguments(&mut strace, &["--archive-name", "b", "--keep-failed", "1"]);
         let output = strace.output().unwrap();
         let has = |name: &str| machine.names().iter().any(|there| there == name);
         assert!(output.status.code().is_some(), "{nth}: {}", text(&output));
@@ -559,7 +559,7 @@ fn a_signal_at_any_step_leaves_the_engine_running() {
             if step == "docker" {
                 machine.script("stop", "touch \"$ROOT/stopped\"");
             }
-            let output = machine.backup(&["--name", "a"]);
+            let output = machine.backup(&["--archive-name", "a"]);
             assert_eq!(output.status.code(), Some(code), "{signal} at {step}: {}", text(&output));
             assert_eq!(machine.log().last().unwrap(), "start", "{signal} at {step}: {:?}", machine.log());
             assert!(
@@ -578,14 +578,14 @@ fn the_engine_is_started_if_veritar_is_killed_at_any_step() {
     for step in ["stop", "start"] {
         let machine = Machine::new();
         machine.script(step, "kill -KILL \"$PPID\"; sleep 0.2");
-        let output = machine.backup(&["--name", "a"]);
+        let output = machine.backup(&["--archive-name", "a"]);
         assert_eq!(output.status.signal(), Some(9), "{step}: {}", text(&output));
         wait_for("the helper starts the engine", || machine.log().iter().any(|line| line == "start"));
         assert!(!machine.names().iter().any(|name| name == "a.tar.gpg"), "{:?}", machine.names());
         machine.assert_archives_are_valid();
         // The next run removes the partial file.
         machine.script(step, "");
-        wait_for("a good run", || machine.backup(&["--name", "b"]).status.code() == Some(0));
+        wait_for("a good run", || machine.backup(&["--archive-name", "b"]).status.code() == Some(0));
         assert_eq!(machine.names(), ["b.tar.gpg", "b.tar.gpg.manifest.json"], "{step}");
         machine.assert_archives_are_valid();
     }
@@ -610,7 +610,7 @@ fn system_errors_publish_no_partial_archive() {
                 .arg("-e")
                 .arg(format!("inject={calls}:{fault}:when={nth}"))
                 .arg(VERITAR);
-            machine.arguments(&mut strace, &["--name", "a"]);
+            machine.arguments(&mut strace, &["--archive-name", "a"]);
             let output = strace.output().unwrap();
             let is_named = machine.names().iter().any(|name| name == "a.tar.gpg");
             if output.status.code() == Some(0) {
@@ -631,7 +631,7 @@ fn a_file_size_limit_is_an_error_with_a_next_step() {
     let machine = Machine::new();
     let mut command = wrapper("sh");
     command.args(["-c", "ulimit -f 16; exec \"$@\"", "sh", VERITAR]);
-    machine.arguments(&mut command, &["--name", "a"]);
+    machine.arguments(&mut command, &["--archive-name", "a"]);
     let output = command.output().unwrap();
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert!(text(&output).contains("ulimit -f"), "{}", text(&output));
@@ -644,7 +644,7 @@ fn secrets_are_in_no_process_list_output_or_receipt() {
     let machine = Machine::new();
     // Only root can read the environment of veritar itself.
     machine.script("stop", "for p in /proc/[0-9]*; do cat $p/cmdline; done > \"$ROOT/ps\"; cat /proc/$PPID/environ >> \"$ROOT/ps\"; cat /proc/self/environ >> \"$ROOT/ps\"");
-    let output = machine.backup(&["--name", "a", "--verbose"]);
+    let output = machine.backup(&["--archive-name", "a", "--verbose"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let seen = std::fs::read(machine.root().join("ps")).unwrap();
     assert!(seen.windows(6).any(|window| window == b"backup"), "the process list contains veritar");

@@ -21,7 +21,7 @@ fn backup(test: &str, machine: &Machine, megabytes: u32, prepare: &str) -> Optio
     );
     let mut command = wrapper("unshare");
     command.args(["--mount", "sh", "-c", &mount]).arg(target).arg(VERITAR);
-    machine.arguments(&mut command, &["--name", "a"]);
+    machine.arguments(&mut command, &["--archive-name", "a"]);
     Some(command.output().unwrap())
 }
 

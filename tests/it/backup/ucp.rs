@@ -151,7 +151,7 @@ fn given_image_and_version_need_no_running_ucp() {
     let mut given = options(&docker);
     // Without a running UCP, the version is required.
     let message = fixture.preview(&mut Ucp::new(given.clone())).unwrap_err();
-    assert!(message.contains("give image and version"), "{message}");
+    assert!(message.contains("--image and --ucp-version"), "{message}");
     given.image = Some("r.example/m/ucp".to_owned());
     given.version = Some("3.4.5".to_owned());
     given.selinux = Some(false);
@@ -341,7 +341,7 @@ fn preconditions_are_checked_before_anything_runs() {
                 names(docker, NAMES);
                 inspect(docker, "ucp-proxy", "mirantis/ucp-agent:latest", "$(id)");
             },
-            "give image and version",
+            "--image and --ucp-version",
         ),
     ];
     for (what, prepare, expected) in cases {
@@ -461,7 +461,7 @@ fn unusable_output_directories_are_reported() {
     names(&mut docker, NAMES);
     inspect(&mut docker, "ucp-proxy", "docker/ucp-agent:3.1.5", "3.1.5");
     let given = UcpOptions { output_dir: Some(output_dir.path().to_owned()), ..options(&docker) };
-    assert!(fixture.preview(&mut Ucp::new(given)).unwrap_err().contains("--file requires 3.2"));
+    assert!(fixture.preview(&mut Ucp::new(given)).unwrap_err().contains("--file option requires 3.2"));
 }
 
 #[test]
@@ -509,7 +509,7 @@ fn a_timeout_ends_client_and_container() {
         assert!(docker.was_run("container stop ucp"), "{}", docker.command_lines());
         assert_eq!(fixture.messages().contains("may still exist"), !is_removed, "{}", fixture.messages());
         let receipt = String::from_utf8(backup.receipt.to_json()).unwrap();
-        assert!(receipt.contains("remove the container that was left"), "{receipt}");
+        assert!(receipt.contains("leftover container"), "{receipt}");
         fixture.assert_not_published();
     }
 }

@@ -322,7 +322,7 @@ fn failed_backup_reports_reason_and_next_step() {
         ("open /backup/x.tar: permission denied", "chown nobody:nogroup"),
         ("write: no space left on device", "free disk space there"),
         ("stat /x: no such file or directory", "create the host path"),
-        ("another backup is running", "--wait"),
+        ("another backup is running", "--wait-for-backup"),
         ("", "no reason given; check the log of ucp-controller"),
     ] {
         let hook: Hook = Box::new(move |request, ucp| {
@@ -355,7 +355,7 @@ fn running_backup_is_reported_or_awaited() {
     let message = setup.run_to_error();
     assert_contains(
         &message,
-        &[LIST, ID, "on ucp-node-ubuntu-0 (started 2019-04-10T21:55:53.775Z) is running", "--wait"],
+        &[LIST, ID, "on ucp-node-ubuntu-0 (started 2019-04-10T21:55:53.775Z) is running", "--wait-for-backup"],
     );
     assert_eq!(setup.ucp.ucp().count("POST", START), 0);
 
@@ -378,7 +378,7 @@ fn running_backup_is_reported_or_awaited() {
     let mut setup = Setup::new(&archive(), no_hook());
     setup.options.wait = Some(Duration::from_millis(200));
     setup.ucp.ucp().backups.push(running());
-    assert_contains(&setup.run_to_error(), &["is still running after 0.2 seconds", "increase --wait"]);
+    assert_contains(&setup.run_to_error(), &["is still running after 0.2 seconds", "increase --wait-for-backup"]);
     assert_eq!(setup.ucp.ucp().count("POST", START), 0);
 }
 
@@ -394,7 +394,7 @@ fn concurrent_backup_is_reported() {
     let message = Setup::new(&archive(), hook).run_to_error();
     assert_contains(
         &message,
-        &["returned 500: another backup is in progress; ", ID, "is running", "wait for it with --wait"],
+        &["returned 500: another backup is in progress; ", ID, "is running", "wait for it with --wait-for-backup"],
     );
 }
 
@@ -731,7 +731,7 @@ fn invalid_options_are_reported_before_any_request() {
         (|options| options.collect = Some("/nowhere/at/all".into()), "failed to read directory /nowhere/at/all"),
         (
             |options| options.trusted_cas = TrustedCas::File { name: "key.pem".to_owned(), pem: b"x".to_vec() },
-            "cannot use key.pem as CA of UCP",
+            "cannot use key.pem as UCP's CA",
         ),
     ];
     for (change, expected) in cases {

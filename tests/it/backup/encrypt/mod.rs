@@ -299,10 +299,10 @@ fn invalid_options_are_rejected_before_anything_is_written() {
     let many: Vec<String> = (0..65).map(|number| format!("number {number}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     let cases = [
-        (ArchiveEncoding { compression: Compression::Gzip(10), encryption: None }, "invalid gzip level 10: use 0 to 9"),
+        (ArchiveEncoding { compression: Compression::Gzip(10), encryption: None }, "invalid gzip level 10; use 0 to 9"),
         (
             ArchiveEncoding { compression: Compression::Zstd(23), encryption: None },
-            "invalid zstd level 23: use -131072 to 22",
+            "invalid zstd level 23; use -131072 to 22",
         ),
         (ArchiveEncoding { compression: Compression::Zstd(i32::MIN), encryption: None }, "use -131072 to 22"),
         (

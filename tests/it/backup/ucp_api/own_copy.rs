@@ -105,7 +105,7 @@ fn reported_if_it_cannot_be_removed() {
             "error: failed to remove",
             "Read-only file system",
             "remains on ucp-node-ubuntu-0 at /secure-location/",
-            ", unencrypted: remove it there",
+            ", unencrypted, so remove it",
             "--keep-ucp-copy",
         ],
     );
