@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use veritar_verify::{ComparedMember, ContentSummary, Difference, DifferenceCounts, Differences, Owner, Property};
 
 use crate::listing::{permissions, rfc3339};
+use crate::prose::TextWriter;
 use crate::workflow_commands::listed_name;
 
 /// Two archives, listings or receipts that were compared.
@@ -90,24 +91,24 @@ impl Compared<'_> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_diff(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
+pub fn write_diff(out: &mut dyn TextWriter, sides: &ComparedSides<'_>) -> io::Result<()> {
     if let Compared::Members(differences) = &sides.compared {
         differences.iter().try_for_each(|difference| write_difference(out, &difference))?;
     }
 
     let result = sides.result();
-    write!(out, "{}: ", result.as_str())?;
+    let mut summary = Vec::new();
     match &sides.compared {
-        Compared::Members(differences) => write_member_counts(out, differences.counts(), result)?,
-        Compared::Content(old, new) => write_content_comparison(out, old, new)?,
+        Compared::Members(differences) => write_member_counts(&mut summary, differences.counts(), result)?,
+        Compared::Content(old, new) => write_content_comparison(&mut summary, old, new)?,
     }
     if sides.is_damaged {
-        write!(out, "; an archive is damaged, so there may be more differences")?;
+        write!(summary, "; an archive is damaged, so there may be more differences")?;
     }
-    writeln!(out)
+    out.prose(&format!("{}: ", result.as_str()), &String::from_utf8_lossy(&summary))
 }
 
-/// Writes the counts of the summary line, such as `2 added, 1 changed, 40 the same`.
+/// Writes the counts of the summary line, such as `2 added, 1 changed, 40 unchanged`.
 fn write_member_counts(out: &mut dyn Write, counts: &DifferenceCounts, result: DiffResult) -> io::Result<()> {
     let DifferenceCounts { added, removed, moved, changed, same, undecided } = *counts;
     let labelled_counts = [
@@ -127,7 +128,7 @@ fn write_member_counts(out: &mut dyn Write, counts: &DifferenceCounts, result: D
         DiffResult::Same if same == 1 => write!(out, "1 member"),
         DiffResult::Same => write!(out, "{same} members"),
         DiffResult::Undecided if same == 0 && undecided == 0 => write!(out, "no members to compare"),
-        _ => write!(out, "{same} the same"),
+        _ => write!(out, "{same} unchanged"),
     }
 }
 

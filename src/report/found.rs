@@ -8,10 +8,16 @@ use veritar_verify::ComparedMember;
 
 use crate::json;
 use crate::listing::{DecodedNames, StreamedArray, format_minute};
+use crate::prose::TextWriter;
 use crate::workflow_commands::listed_name;
 
 /// This many hexadecimal digits of a digest are shown, which is enough to tell contents apart.
 const SHOWN_DIGITS: usize = 12;
+
+/// The number of digits that are shown on a terminal, where space is scarce.
+const TERMINAL_DIGITS: usize = 8;
+
+const NO_DIGEST: &str = "no digest";
 
 /// A member that was found.
 #[derive(Debug)]
@@ -86,14 +92,18 @@ fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberC
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_found(out: &mut dyn Write, found: &[FoundMember], archives: usize) -> io::Result<()> {
+pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: usize) -> io::Result<()> {
+    let layout = out.width().map_or(TableLayout::FIXED, |width| TableLayout::fitted(found, width));
+    if out.width().is_some() && !found.is_empty() {
+        layout.write_headings(out)?;
+    }
     for (version, change) in changes(found) {
         if change == MemberChange::First {
             write_path(out, version)?;
         }
-        write_version(out, version, change)?;
+        write_version(out, &layout, version, change)?;
         if let Some(archive) = &version.removed_in {
-            write_row(out, "removed", ["", "", ""], archive)?;
+            layout.write_row(out, "removed", ["", "", ""], archive)?;
         }
     }
 
@@ -114,30 +124,82 @@ fn write_path(out: &mut dyn Write, found: &FoundMember) -> io::Result<()> {
 }
 
 /// Writes the line that describes a member as it is in one archive.
-fn write_version(out: &mut dyn Write, found: &FoundMember, change: MemberChange) -> io::Result<()> {
+fn write_version(
+    out: &mut dyn Write,
+    layout: &TableLayout<'_>,
+    found: &FoundMember,
+    change: MemberChange,
+) -> io::Result<()> {
     let member = &found.member;
     let (time, size_or_kind, content) = if change == MemberChange::Same {
         // The columns stay empty, so that the versions that did change stand out.
         (String::new(), String::new(), String::new())
     } else if member.kind == EntryKind::File {
-        (format_minute(member.mtime), member.size.to_string(), short_digest(member))
+        (format_minute(member.mtime), member.size.to_string(), short_digest(member, layout.digits))
     } else {
         (format_minute(member.mtime), member.kind.as_str().to_owned(), link_target(found))
     };
-    write_row(out, change.as_str(), [&time, &size_or_kind, &content], &found.archive)
+    layout.write_row(out, change.as_str(), [&time, &size_or_kind, &content], &found.archive)
 }
 
-/// Writes one row of the table. It is not prose, so it is never wrapped.
-fn write_row(out: &mut dyn Write, change: &str, cells: [&str; 3], archive: &str) -> io::Result<()> {
-    let [time, size_or_kind, content] = cells;
-    let archive = listed_name(archive.as_bytes());
-    writeln!(out, "  {change:<7}  {time:<16}  {size_or_kind:>12}  {content:<SHOWN_DIGITS$}  {archive}")
+/// The widths of the columns of the table.
+struct TableLayout<'a> {
+    size_width: usize,
+    content_width: usize,
+    digits: usize,
+    /// The directory of all archives, with its final slash, if it is shown above the table instead of in each row.
+    directory: &'a str,
 }
 
-fn short_digest(member: &ComparedMember<'_>) -> String {
-    let Some(digest) = member.sha256 else { return "no digest".to_owned() };
+impl<'a> TableLayout<'a> {
+    /// The layout that scripts can rely on.
+    const FIXED: Self = Self { size_width: 12, content_width: SHOWN_DIGITS, digits: SHOWN_DIGITS, directory: "" };
+
+    /// Returns a narrow layout for a terminal with `width` columns.
+    fn fitted(found: &'a [FoundMember], width: usize) -> Self {
+        let size_width = |found: &FoundMember| match found.member.kind {
+            EntryKind::File => found.member.size.to_string().len(),
+            kind => kind.as_str().len(),
+        };
+        let size_width = found.iter().map(size_width).fold("SIZE".len(), usize::max);
+        let layout = Self { size_width, content_width: NO_DIGEST.len(), digits: TERMINAL_DIGITS, directory: "" };
+
+        let archives = || found.iter().flat_map(|found| std::iter::once(&found.archive).chain(&found.removed_in));
+        let free_width = width.saturating_sub(layout.leading_columns("", ["", "", ""]).len());
+        if archives().all(|archive| archive.chars().count() <= free_width) {
+            return layout;
+        }
+        let first = archives().next().map_or("", String::as_str);
+        let mut directories = first.rmatch_indices('/').filter_map(|(slash, _)| first.get(..=slash));
+        let common = directories.find(|directory| archives().all(|archive| archive.starts_with(directory)));
+        Self { directory: common.unwrap_or_default(), ..layout }
+    }
+
+    fn write_headings(&self, out: &mut dyn Write) -> io::Result<()> {
+        if !self.directory.is_empty() {
+            writeln!(out, "archives in {}", listed_name(self.directory.as_bytes()))?;
+        }
+        writeln!(out, "{}ARCHIVE", self.leading_columns("CHANGE", ["MODIFIED", "SIZE", "SHA-256"]))
+    }
+
+    /// Writes one row of the table. It is not prose, so it is never wrapped.
+    fn write_row(&self, out: &mut dyn Write, change: &str, cells: [&str; 3], archive: &str) -> io::Result<()> {
+        let archive = listed_name(archive.strip_prefix(self.directory).unwrap_or(archive).as_bytes());
+        writeln!(out, "{}{archive}", self.leading_columns(change, cells))
+    }
+
+    /// Formats the columns before the name of the archive.
+    fn leading_columns(&self, change: &str, cells: [&str; 3]) -> String {
+        let [time, size_or_kind, content] = cells;
+        let Self { size_width, content_width, .. } = *self;
+        format!("  {change:<7}  {time:<16}  {size_or_kind:>size_width$}  {content:<content_width$}  ")
+    }
+}
+
+fn short_digest(member: &ComparedMember<'_>, length: usize) -> String {
+    let Some(digest) = member.sha256 else { return NO_DIGEST.to_owned() };
     let mut digits = hex(&digest);
-    digits.truncate(SHOWN_DIGITS);
+    digits.truncate(length);
     digits
 }
 

@@ -60,7 +60,12 @@ fn write_archive(out: &mut dyn Write, depth: usize, summary: &WalkSummary) -> io
     write_row(out, "headers", &totals.header_bytes.to_string())?;
     write_row(out, "payload", &totals.payload_bytes.to_string())?;
     write_row(out, "padding", &totals.padding_bytes.to_string())?;
-    write_row(out, "end marker", &format!("{}, {}", totals.end_marker_bytes, summary.end_marker.as_str()))?;
+    let end_marker = match summary.end_marker.as_str() {
+        // JSON keeps this older term.
+        "whole" => "intact",
+        state => state,
+    };
+    write_row(out, "end marker", &format!("{}, {end_marker}", totals.end_marker_bytes))?;
     write_row(out, "trailer", &totals.trailer_bytes.to_string())?;
     write_row(out, "lost", &totals.lost_bytes.to_string())
 }

@@ -155,7 +155,7 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
     let written = match args.format {
         ReportFormat::Text if is_silent => Ok(()),
         ReportFormat::Text => {
-            let mut out = output::standard();
+            let mut out = output::text();
             write_diff(&mut out, sides).and_then(|()| out.flush())
         }
         ReportFormat::Json | ReportFormat::Jsonl => {

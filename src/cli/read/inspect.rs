@@ -5,7 +5,7 @@
 //! to standard error, outermost first.
 
 use veritar_archive::Sink;
-use veritar_core::code::{OnError, Severity};
+use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, SecretProvider, escaped, escaped_message};
 use veritar_io::ArchivePath;
 use veritar_report::escape_workflow_commands;
@@ -141,6 +141,28 @@ impl<T> Inspected<T> {
         report(&outcome, self.count);
         (worse(self.outer_exit, exit(outcome.all_findings())), value)
     }
+
+    /// Like [`Self::result`], but reports a truncation only for the outermost layer that it affects.
+    pub(crate) fn brief_result(self) -> (Exit, Option<T>) {
+        let Some(archive) = self.archive else { return (self.outer_exit, None) };
+        let (outcome, value) = archive.into_parts();
+        let truncations = outcome.all_findings().filter(|finding| is_truncation(finding));
+        let outermost = truncations.map(|finding| finding.location.depth).min();
+        let is_shown = |finding: &&Finding| !is_truncation(finding) || Some(finding.location.depth) == outermost;
+        report_findings(outcome.all_findings().filter(is_shown), &message_prefix(&outcome, self.count));
+        (worse(self.outer_exit, exit(outcome.all_findings())), value)
+    }
+}
+
+fn is_truncation(finding: &Finding) -> bool {
+    let codes = [
+        &code::OPENPGP_TRUNCATED,
+        &code::GZIP_TRUNCATED,
+        &code::COMPRESSED_TRUNCATED,
+        &code::TAR_TRUNCATED,
+        &code::CPIO_TRUNCATED,
+    ];
+    codes.contains(&finding.code)
 }
 
 /// Warns if a layer failed its authentication. That is known only at the end, when the content has already been shown.

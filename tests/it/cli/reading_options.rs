@@ -236,3 +236,26 @@ fn diff_accepts_the_old_and_the_new_option_names() {
     let with_new_names = shell.ok(&format!("{diff} --exclude-member '*.pdf' --ignore-property mtime"));
     assert_eq!(shell.ok(&format!("{diff} --exclude '*.pdf' --ignore mtime")), with_new_names);
 }
+
+#[test]
+fn find_suggests_the_next_command() {
+    let shell = backups();
+    shell.fails("veritar find '*CONTRACT*' b", 1, &["--ignore-case '*CONTRACT*'"]);
+    let (_, screen) = on_terminal(&shell, "veritar find contract-7.pdf b");
+    assert!(screen.ends_with("veritar cat b/app-2026-12-02.tar.gz app/files/contract-7.pdf\n"), "{screen}");
+    assert!(!shell.ok("veritar find contract-7.pdf b").contains("veritar cat"));
+}
+
+#[test]
+fn find_reports_a_truncation_once() {
+    let shell = Shell::new("seq 100000 > numbers; tar -czf a.tar.gz numbers; truncate -s 50000 a.tar.gz");
+    let (code, _, error) = shell.run("veritar find numbers a.tar.gz");
+    assert_eq!((code, error.matches("/truncated").count()), (1, 1), "{error}");
+}
+
+#[test]
+fn cat_shows_how_to_extract_a_directory() {
+    let shell = backups();
+    shell.ok("tar -czf dot.tar.gz ./app");
+    shell.fails("veritar cat dot.tar.gz app/config", 1, &["veritar cat dot.tar.gz | tar -x ./app/config"]);
+}

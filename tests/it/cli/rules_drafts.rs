@@ -204,3 +204,12 @@ fn version_ranges_of_other_programs_load_with_a_warning() {
     }
     assert_eq!(check("when.version = '>=3.2, !~x'"), (0, String::new()));
 }
+
+#[test]
+fn the_drafted_id_has_no_date() {
+    let directory = scratch();
+    for name in ["web1-2026-12-26.tar", "web1_20261226T0300Z.tar", "2026-12-26-web1.tar", "web1-01-Mar-2026.tar"] {
+        let (_, draft) = write_draft(directory.path(), &[&write_tar(&directory.path().join(name), &shop(1), true)]);
+        assert!(draft.contains("\nid = \"web1\"\n"), "{draft}");
+    }
+}

@@ -1,5 +1,6 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
+mod command;
 mod similar_paths;
 mod terminal_guard;
 
@@ -22,6 +23,7 @@ use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+pub(super) use command::{cat_command, quoted_member};
 use similar_paths::SimilarPaths;
 use terminal_guard::{TerminalGuard, output_error};
 
@@ -29,6 +31,9 @@ const EXAMPLES: &str = "\
 Examples:
   # Show one file from a backup
   veritar cat backup.tar.gz app/app.yml
+
+  # Extract one directory; pipefail makes the pipeline fail if veritar fails
+  set -o pipefail; veritar cat backup.tar.gz | tar -x app/config
 
   # Decrypt a backup and extract it with tar
   veritar cat backup.tar.gpg --passphrase-file passphrase | tar -x
@@ -85,10 +90,13 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         matches: 0,
         is_file: false,
         hard_link: None,
+        directory: None,
         error: None,
     };
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
+    let summary = inspected.archive.as_ref().and_then(|archive| archive.outcome.summary.as_ref());
+    let is_tar = summary.is_some_and(|summary| summary.format.as_str() == "tar");
     let (exit, written) = inspected.conclude();
     let Some(writer) = written else { return Ok(exit) };
 
@@ -104,6 +112,8 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
 
     let problem = if writer.matches == 0 {
         format!("{} has no member {path}; `veritar list` shows all members", escaped(archive_name.as_bytes()))
+    } else if writer.directory.is_some() {
+        format!("{path} is a directory, and `veritar cat` writes only files")
     } else {
         let advice = writer
             .hard_link
@@ -113,6 +123,13 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     output::print_error(&problem);
     if writer.matches == 0 {
         writer.similar.print();
+    }
+    // With `--inside`, `cat` cannot write the tar itself.
+    if let Some(directory) = writer.directory
+        && is_tar
+        && args.reading.inside.is_empty()
+    {
+        command::print_extraction(args, &directory);
     }
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
 }
@@ -214,6 +231,8 @@ struct MemberWriter<W> {
     is_file: bool,
     /// The target, if the member is a hard link.
     hard_link: Option<Vec<u8>>,
+    /// The path as it is stored, if the member is a directory.
+    directory: Option<Vec<u8>>,
     error: Option<io::Error>,
 }
 
@@ -252,6 +271,7 @@ impl<W: Write> Sink for MemberWriter<W> {
         }
         self.is_file = entry.kind.is_file();
         self.hard_link = (entry.kind == EntryKind::Hardlink).then(|| entry.link.to_vec());
+        self.directory = (entry.kind == EntryKind::Directory).then(|| entry.path.to_vec());
         if self.is_file { MemberAction::Read } else { MemberAction::Skip }
     }
 

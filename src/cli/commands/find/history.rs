@@ -23,18 +23,21 @@ struct Successor {
     is_intact: bool,
 }
 
-/// Returns the members of all archives, sorted by path and then by the age of the archive.
-pub(super) fn history(mut archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
-    if archives.iter().all(|archive| archive.found.members.is_empty()) {
-        return Vec::new();
-    }
+/// Sorts the archives from the oldest to the newest.
+pub(super) fn sort_by_age(archives: &mut [SearchedArchive]) {
     archives.sort_by_cached_key(|SearchedArchive { path, found, .. }| {
         let file_name = path.file_name().unwrap_or_default();
         let newest = || found.newest.and_then(|seconds| Timestamp::from_second(seconds).ok());
         // The time of the file breaks ties, because two backups without changes have the same newest member.
         (time_in_name(file_name).or_else(newest), path.modified())
     });
+}
 
+/// Returns the members of all archives, sorted by path and then by age. `archives` must be sorted by age.
+pub(super) fn history(archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
+    if archives.iter().all(|archive| archive.found.members.is_empty()) {
+        return Vec::new();
+    }
     let successors = successors(&archives);
     let mut members = sorted_members(archives);
     for versions in members.chunk_by_mut(|left, right| left.member.path == right.member.path) {

@@ -12,9 +12,10 @@ use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_io::ArchivePath;
-use veritar_report::{FoundMember, write_found, write_found_document, write_found_lines};
+use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
 use veritar_verify::{NamePattern, Progress};
 
+use super::cat::{cat_command, quoted_member};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::secrets::SharedSecrets;
@@ -25,7 +26,7 @@ use crate::cli::read::member_source::{MemberSource, SourceKind};
 use crate::cli::read::{charset, search};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use history::{SearchedArchive, history};
+use history::{SearchedArchive, history, sort_by_age};
 use member_search::{ArchiveMembers, MemberSearch};
 use suggestion::WiderPatterns;
 
@@ -137,8 +138,10 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
 
     let unread = count.saturating_sub(searched.len());
     let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
+    sort_by_age(&mut searched);
+    let command = command_for_newest(args, &searched);
     let found = history(searched);
-    write(args, &found, count, unread)?;
+    write(args, &found, count, unread, command.as_deref())?;
     if let Some(suggestion) = suggestion
         && found.is_empty()
         && !args.reading.effort.quiet
@@ -153,7 +156,7 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
 fn report(reading: Result<(Option<Unreported<()>>, ArchiveMembers), CliError>) -> (Exit, Option<ArchiveMembers>) {
     let reported = reading.and_then(|(archive, found)| {
         let Some(archive) = archive else { return Ok((Exit::Pass, Some(found))) };
-        let (exit, sink_result) = archive.report(ArchiveCount::Several)?.result();
+        let (exit, sink_result) = archive.report(ArchiveCount::Several)?.brief_result();
         Ok((exit, sink_result.map(|()| found)))
     });
     reported.unwrap_or_else(|error| {
@@ -200,13 +203,35 @@ fn listings_in(directory: &ArchivePath, files: &[String]) -> Vec<ArchivePath> {
     files.iter().filter(is_candidate).map(|file| ArchivePath::from_report_source(file)).filter(may_be_listing).collect()
 }
 
-fn write(args: &FindArgs, found: &[FoundMember], archives: usize, unread: usize) -> Result<(), CliError> {
+/// Returns the command that writes a matching file of the newest intact archive. `searched` must be sorted by age.
+fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<String> {
+    let is_usable =
+        |archive: &&SearchedArchive| archive.is_intact && !archive.found.is_listing && archive.path.can_be_read_again();
+    searched.iter().rev().filter(is_usable).find_map(|archive| {
+        let files = archive.found.members.iter().map(|(member, _)| member).filter(|member| member.kind.is_file());
+        let newest = files.max_by_key(|member| member.mtime.seconds)?;
+        Some(format!("{} {}", cat_command(&archive.path, &args.reading), quoted_member(&newest.path)))
+    })
+}
+
+/// Writes the result. `command` is only shown on a terminal.
+fn write(
+    args: &FindArgs,
+    found: &[FoundMember],
+    archives: usize,
+    unread: usize,
+    command: Option<&str>,
+) -> Result<(), CliError> {
     let written = match args.format {
         FoundFormat::Text if args.reading.effort.quiet && found.is_empty() => Ok(()),
         FoundFormat::Text => {
-            let mut out = output::standard();
+            let mut out = output::text();
             write_found(&mut out, found, archives)
                 .and_then(|()| if unread > 0 { writeln!(out, "could not be read: {unread}") } else { Ok(()) })
+                .and_then(|()| match command {
+                    Some(command) if out.width().is_some() => writeln!(out, "To get the newest match:\n  {command}"),
+                    _ => Ok(()),
+                })
                 .and_then(|()| out.flush())
         }
         FoundFormat::Json => {

@@ -1,4 +1,4 @@
-//! Suggests a wider pattern when one without wildcards matches nothing.
+//! Suggests a wider pattern when the typed one matches nothing.
 
 use veritar_core::{clipped_path, shell_quoted};
 use veritar_report::listed_name;
@@ -6,14 +6,18 @@ use veritar_verify::NamePattern;
 
 use crate::cli::terminal::output;
 
+const PARTIAL_NAME: &str = "a pattern must match a complete name or path";
+const DIFFERENT_CASE: &str = "patterns are case-sensitive";
+
 /// The patterns that the user may have meant, starting with the most likely.
-#[derive(Default)]
 pub(super) struct WiderPatterns(Vec<WiderPattern>);
 
 struct WiderPattern {
     /// The pattern and its options, as they are typed into a shell.
     arguments: String,
     compiled: NamePattern,
+    /// Why the typed pattern misses what this one finds.
+    reason: &'static str,
 }
 
 /// A wider pattern, and a member that it finds. Better suggestions compare as less.
@@ -23,27 +27,30 @@ pub(super) struct Suggestion {
     rank: usize,
     arguments: String,
     example: Vec<u8>,
+    reason: &'static str,
 }
 
 impl WiderPatterns {
-    /// Derives the patterns from the typed one. There are none if that already has wildcards or escapes.
+    /// Derives the patterns from the typed one. One with wildcards or escapes only gets `--ignore-case`.
     pub(super) fn new(typed: &str, is_case_ignored: bool) -> Self {
-        if typed.contains(['*', '?', '[', '{', '\\']) {
-            return Self::default();
-        }
         let word = typed.trim_start_matches("./").trim_matches('/');
         let in_name = if word.contains('/') { format!("**/*{word}*") } else { format!("*{word}*") };
         // An archive need not have members for its directories.
         let in_directory = format!("**/*{word}*/**");
 
-        let mut candidates = vec![(&in_name, is_case_ignored), (&in_directory, is_case_ignored)];
-        if !is_case_ignored {
-            candidates.push((&in_name, true));
+        let is_literal = !typed.contains(['*', '?', '[', '{', '\\']);
+        let mut candidates = Vec::new();
+        if is_literal {
+            candidates.push((in_name.as_str(), is_case_ignored, PARTIAL_NAME));
+            candidates.push((in_directory.as_str(), is_case_ignored, PARTIAL_NAME));
         }
-        let compile = |(pattern, ignore_case): (&String, bool)| {
+        if !is_case_ignored {
+            candidates.push((if is_literal { in_name.as_str() } else { typed }, true, DIFFERENT_CASE));
+        }
+        let compile = |(pattern, ignore_case, reason): (&str, bool, &'static str)| {
             let compiled = NamePattern::new(pattern.as_bytes(), ignore_case).ok()?;
             let option = if ignore_case { "--ignore-case " } else { "" };
-            Some(WiderPattern { arguments: format!("{option}{}", shell_quoted(pattern)), compiled })
+            Some(WiderPattern { arguments: format!("{option}{}", shell_quoted(pattern)), compiled, reason })
         };
         Self(candidates.into_iter().filter_map(compile).collect())
     }
@@ -54,7 +61,7 @@ impl WiderPatterns {
         let mut patterns = self.0.iter().enumerate().take(more_likely);
         if let Some((rank, pattern)) = patterns.find(|(_, pattern)| pattern.compiled.matches(path)) {
             let example = clipped_path(path).to_vec();
-            *best = Some(Suggestion { rank, arguments: pattern.arguments.clone(), example });
+            *best = Some(Suggestion { rank, arguments: pattern.arguments.clone(), example, reason: pattern.reason });
         }
     }
 }
@@ -62,7 +69,8 @@ impl WiderPatterns {
 impl Suggestion {
     pub(super) fn print(&self) {
         output::print_note(&format!(
-            "a pattern must match a complete name or path; try `{}`, which finds `{}`",
+            "{}; try `{}`, which finds `{}`",
+            self.reason,
             self.arguments,
             listed_name(&self.example)
         ));

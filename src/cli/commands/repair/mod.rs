@@ -130,9 +130,12 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
         Repaired::Nothing => Ending::Nothing,
         Repaired::Limited(limit) => Ending::Limited(limit),
         Repaired::Written { file, change, certainty } => {
-            let outcome = verify_new_file(&file, args, &options, &mut secrets)?;
+            let mut outcome = verify_new_file(&file, args, &options, &mut secrets)?;
+            // A salvaged archive is marked as unproved on purpose, so the mark does not count as an error.
+            let is_marked = outcome.findings.iter().any(|finding| finding.code == &code::SALVAGE_UNPROVED);
+            outcome.findings.retain(|finding| finding.code != &code::SALVAGE_UNPROVED);
             publish(file, &change, args, &partial_files).map_err(|error| args.write_error(&error))?;
-            Ending::Written(Box::new(WrittenFile { change, certainty, outcome }))
+            Ending::Written(Box::new(WrittenFile { change, certainty, outcome, is_marked }))
         }
     };
 
@@ -192,10 +195,7 @@ fn verify_new_file(
 ) -> Result<Outcome, CliError> {
     args.show_step("verifying the new file");
     let source = open_file(file.path()).map_err(|error| args.write_error(&error))?.source;
-    let mut outcome = errors_in_file(Archive::from_source(&args.to.to_string_lossy(), source), options, secrets)?;
-    // A salvaged archive is marked as unproved on purpose, and the report already says so.
-    outcome.findings.retain(|finding| finding.code != &code::SALVAGE_UNPROVED);
-    Ok(outcome)
+    Ok(errors_in_file(Archive::from_source(&args.to.to_string_lossy(), source), options, secrets)?)
 }
 
 /// Moves the new file to its final name. A salvaged archive is published together with its member list.

@@ -33,6 +33,8 @@ pub(super) struct WrittenFile {
     pub(super) certainty: Certainty,
     /// The result of verifying the new file. Warnings and informational findings have been removed.
     pub(super) outcome: Outcome,
+    /// Whether the new file is marked as salvaged, which makes `verify` report it as inconclusive.
+    pub(super) is_marked: bool,
 }
 
 impl Finished<'_> {

@@ -46,6 +46,15 @@ fn described(finding: &Finding) -> String {
     format!("{}{member}{offset}: {}", finding.code.id, escaped_message(&finding.message))
 }
 
+/// Describes damage that has been repaired, so that the advice to remove it with `tail` no longer applies.
+fn described_without_advice(finding: &Finding) -> String {
+    let mut text = described(finding);
+    if let Some(start) = text.rfind(": `tail --bytes=") {
+        text.truncate(start);
+    }
+    text
+}
+
 fn add_intact(text: &mut TextReport, finished: &Finished<'_>, is_checked: bool) {
     text.rows("error", finished.damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
@@ -98,10 +107,10 @@ fn add_unreadable(text: &mut TextReport, finished: &Finished<'_>) {
 
 fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &WrittenFile) {
     let args = finished.args;
-    text.rows("damage", main_damage(&finished.damage, written).map(described).into_iter());
+    text.rows("damage", main_damage(&finished.damage, written).map(described_without_advice).into_iter());
     if let Some(new) = written.new_archive() {
         text.rows("undone", new.undone.iter().map(Undone::description));
-        add_members(text, new);
+        add_members(text, new, has_unlocated_damage(&finished.damage, new));
         text.add("list", RowContent::Path(escaped_path(&args.member_list()).to_string()));
 
         let uses_aead = written.outcome.layers.iter().flat_map(|layer| &layer.details).any(|(name, _)| *name == "aead");
@@ -115,6 +124,11 @@ fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &Written
     text.rows("note", finished.notes.iter().cloned());
 
     match &written.outcome.findings[..] {
+        [] if written.is_marked => {
+            let result = "the new file is readable, but that does not prove its content; `veritar verify` reports it \
+                          as inconclusive";
+            text.row("checked", result);
+        }
         [] => text.row("checked", "the new file was read again, and has no errors"),
         [error] if lacks_secret(error) => {
             text.row("checked", "its content was not read, because no passphrase or key was given");
@@ -130,7 +144,7 @@ fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &Written
     if written.certainty != Certainty::Proved {
         text.row("note", "keep the damaged file until the restore has worked");
     }
-    text.row("next", next_step(args, written));
+    text.add("next", next_step(args, written));
 }
 
 /// Picks the most informative error. A `mangled` finding is preferred, because it names the cause of the other errors.
@@ -147,7 +161,7 @@ fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a F
 
 /// Returns the command that restores from the new file. It depends on the format that the verification found inside the
 /// layers.
-fn next_step(args: &RepairArgs, written: &WrittenFile) -> String {
+fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
     let quoted = |path: &Path| escaped_message(&shell_quoted(&path.to_string_lossy()));
     let (keys, layers, errors) = (&args.reading.keys, &written.outcome.layers, &written.outcome.findings);
     let mut file = quoted(&args.to);
@@ -157,22 +171,38 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> String {
         }
     }
 
-    match layers.last().map(|layer| layer.format) {
-        Some("tar") => format!("`mkdir restored && veritar cat {file} | tar -x -C restored`"),
-        Some("cpio") => format!("`mkdir restored && veritar cat {file} | cpio -id -D restored`"),
+    let extract_with = |program: &str| {
+        RowContent::Command(vec!["mkdir restored &&".to_owned(), format!("veritar cat {file} |"), program.to_owned()])
+    };
+    let advice = match layers.last().map(|layer| layer.format) {
+        Some("tar") => return extract_with("tar -x -C restored"),
+        Some("cpio") => return extract_with("cpio -id -D restored"),
         Some("file") => format!("`veritar cat {file} > FILE` writes its content"),
         _ if errors.iter().any(lacks_secret) => {
             format!("`veritar verify {file}` with the passphrase or key shows what it contains")
         }
         _ => "open it with the programs for its compression and encryption".to_owned(),
-    }
+    };
+    RowContent::Prose(advice)
 }
 
-fn add_members(text: &mut TextReport, new: &NewArchive) {
+/// Whether a checksum of the compressed data failed, and nothing shows which member is affected.
+fn has_unlocated_damage(damage: &[Finding], new: &NewArchive) -> bool {
+    let is_mismatch = |finding: &Finding| [&code::GZIP_CHECKSUM, &code::COMPRESSED_CHECKSUM].contains(&finding.code);
+    let is_located = members(new).any(|member| matches!(member.condition, Condition::Damaged | Condition::Suspect));
+    damage.iter().any(is_mismatch) && new.undone.is_empty() && !is_located
+}
+
+fn add_members(text: &mut TextReport, new: &NewArchive, has_unlocated_damage: bool) {
+    let unproved = if has_unlocated_damage {
+        "the checksum failed, so at least one is almost certainly wrong; veritar cannot tell which"
+    } else {
+        "full length and no sign of damage, but no checksum confirms the content"
+    };
     let files = |wanted: Condition| members(new).filter(move |file| file.kind.is_file() && file.condition == wanted);
     let rows = [
         (Condition::Proved, "confirmed by a checksum, or empty"),
-        (Condition::Unproved, "full length and no sign of damage, but no checksum confirms the content"),
+        (Condition::Unproved, unproved),
         (Condition::Damaged, "bytes are lost or wrong"),
         (Condition::Suspect, "probably wrong, because the content depends on damaged bytes or is next to them"),
     ];
@@ -184,6 +214,11 @@ fn add_members(text: &mut TextReport, new: &NewArchive) {
         if matches!(condition, Condition::Damaged | Condition::Suspect) {
             text.paths("", files(condition).map(name_and_loss));
         }
+    }
+
+    let others = members(new).filter(|member| !member.kind.is_file()).count();
+    if others > 0 {
+        text.row("other", format_args!("{} without content, such as directories and links", counted(others, "member")));
     }
 
     let renamed: Vec<_> = members(new).filter(|member| member.original_path.is_some()).collect();

@@ -26,6 +26,8 @@ pub(super) enum RowContent {
     Prose(String),
     /// A path, which is never wrapped.
     Path(String),
+    /// A shell command, in parts after which the shell accepts a line break.
+    Command(Vec<String>),
 }
 
 impl TextReport {
@@ -73,8 +75,19 @@ impl TextReport {
             match content {
                 RowContent::Prose(text) => out.prose(&label, &escape_workflow_commands(text))?,
                 RowContent::Path(path) => writeln!(out, "{label}{}", escape_workflow_commands(path))?,
+                RowContent::Command(parts) => write_command(out, &label, &parts)?,
             }
         }
         out.flush()
     }
+}
+
+/// Writes a command on one line or, if the terminal is too narrow for that, with one line for each part.
+fn write_command(out: &mut dyn TextWriter, label: &str, parts: &[String]) -> io::Result<()> {
+    let mut text = format!("{label}`{}`", parts.join(" "));
+    if out.width().is_some_and(|width| text.chars().count() > width) {
+        let line_break = format!("\n{}", " ".repeat(label.len()));
+        text = format!("{label}{}", parts.join(&line_break));
+    }
+    writeln!(out, "{}", escape_workflow_commands(text))
 }

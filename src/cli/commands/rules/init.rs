@@ -243,7 +243,7 @@ fn draft_info(args: &RulesInit, paths: &[ArchivePath]) -> Result<DraftInfo, CliE
             check_id(id)?;
             id.clone()
         }
-        None => identifier(common_stem(&names)),
+        None => identifier(&without_date(common_stem(&names))),
     };
     for (option, given) in [("--title", &args.title), ("--product", &args.product)] {
         if given.as_ref().is_some_and(|text| text.trim().is_empty()) {
@@ -301,6 +301,27 @@ fn common_prefix<'a>(first: &'a str, second: &str) -> &'a str {
         }
     }
     first.get(..first.len().min(second.len())).unwrap_or_default()
+}
+
+/// Removes the date from a name such as `shop-2026-03-01`, `shop20260301` or `2026-03-01-shop`.
+fn without_date(stem: &str) -> String {
+    const YEAR_DIGITS: usize = 4;
+    let has_year = |text: &str| text.split(|letter: char| !letter.is_ascii_digit()).any(|run| run.len() >= YEAR_DIGITS);
+    if !has_year(stem) {
+        return stem.to_owned();
+    }
+
+    let is_number = |word: &&str| word.starts_with(|first: char| first.is_ascii_digit());
+    let words = stem.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
+    let mut name = Vec::new();
+    for word in words.skip_while(is_number).take_while(|word| !is_number(word)) {
+        if has_year(word) {
+            name.extend(word.split(|letter: char| letter.is_ascii_digit()).next());
+            break;
+        }
+        name.push(word);
+    }
+    name.join("-")
 }
 
 /// Removes the extensions of archives, compression and encryption from a file name.

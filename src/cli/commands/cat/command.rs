@@ -1,0 +1,42 @@
+//! Builds the `veritar cat` commands that messages suggest.
+
+use veritar_core::{escaped_message, shell_quoted};
+use veritar_io::ArchivePath;
+use veritar_report::listed_name;
+
+use super::Cat;
+use crate::cli::args::ReadArgs;
+use crate::cli::terminal::output;
+
+/// Returns `veritar cat` for `archive`, with the key files and the `--inside` options of `reading`.
+pub(crate) fn cat_command(archive: &ArchivePath, reading: &ReadArgs) -> String {
+    let mut command = format!("veritar cat {}", quoted(&archive.name()));
+    let keys = &reading.keys;
+    for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
+        command.extend(paths.iter().map(|path| format!(" {option} {}", quoted(&path.to_string_lossy()))));
+    }
+    command.extend(reading.inside.iter().map(|member| format!(" --inside {}", quoted(&member.to_string_lossy()))));
+    command
+}
+
+/// Formats the path of a member as the last argument of `veritar cat` or of `tar`. Both decode the escape sequences.
+pub(crate) fn quoted_member(path: &[u8]) -> String {
+    let separator = if path.starts_with(b"-") { "-- " } else { "" };
+    format!("{separator}{}", shell_quoted(&listed_name(path)))
+}
+
+/// Tells the user how to extract the directory that is stored as `path`.
+pub(super) fn print_extraction(args: &Cat, path: &[u8]) {
+    let mut command = cat_command(&args.archive, &args.reading);
+    if !args.volumes.is_empty() {
+        command.push_str(" --volumes");
+        command.extend(args.volumes.iter().map(|volume| format!(" {}", quoted(&volume.name()))));
+    }
+    let path = path.strip_suffix(b"/").filter(|path| !path.is_empty()).unwrap_or(path);
+    output::print_note("extract it with tar, and check the exit code of veritar too (`set -o pipefail`):");
+    output::print_message(&format!("  {command} | tar -x {}", quoted_member(path)));
+}
+
+fn quoted(word: &str) -> String {
+    escaped_message(&shell_quoted(word))
+}
