@@ -241,7 +241,7 @@ fn diff_accepts_the_old_and_the_new_option_names() {
 fn find_suggests_the_next_command() {
     let shell = backups();
     shell.fails("veritar find '*CONTRACT*' b", 1, &["--ignore-case '*CONTRACT*'"]);
-    let (_, screen) = on_terminal(&shell, "veritar find contract-7.pdf b");
+    let (_, screen) = on_terminal(&shell, "stty rows 24; veritar find contract-7.pdf b");
     assert!(screen.ends_with("veritar cat b/app-2026-12-02.tar.gz app/files/contract-7.pdf\n"), "{screen}");
     assert!(!shell.ok("veritar find contract-7.pdf b").contains("veritar cat"));
 }
