@@ -76,8 +76,20 @@ pub(super) fn rules(members: &[DraftMember], archives: usize) -> Vec<DraftRule> 
     for rule in &mut rules {
         relax(rule, requirements.get(&rule.pattern).copied().unwrap_or(Requirement::Content));
     }
+    remove_implied(&mut rules);
     rules.sort_by_key(|rule| rule.requirement);
     rules
+}
+
+/// Removes each rule that only asks for one file in a directory in which another rule already requires a file.
+fn remove_implied(rules: &mut Vec<DraftRule>) {
+    let is_for_file = |rule: &&DraftRule| !matches!(rule.requirement, Requirement::Content | Requirement::Directory);
+    let files: Vec<String> = rules.iter().filter(is_for_file).map(|rule| rule.pattern.clone()).collect();
+    rules.retain(|rule| {
+        let Some(directory) = rule.pattern.strip_suffix("**/*") else { return true };
+        let needs_one_file = rule.requirement == Requirement::Content && min_count(rule) == 1;
+        !needs_one_file || !files.iter().any(|file| file.starts_with(directory))
+    });
 }
 
 /// Sets the requirement of a rule, and removes the checks that later backups cannot be expected to satisfy.

@@ -77,9 +77,13 @@ fn write_archive(out: &mut String, info: &DraftInfo) {
         let _ = writeln!(out, "entries.min = {}   # Directories count as members.", info.entries.max(1));
         out.push_str("entries.why = \"Good backups have at least this many members.\"\n");
     }
+    let unencrypted = match info.mode {
+        DraftMode::Strict => r#"encryption = "recommended"   # or "not-needed""#,
+        DraftMode::Tolerant => r#"encryption = "not-needed"   # "required" rejects unencrypted backups."#,
+    };
     // Each policy is strict if the archives satisfy it, and lenient otherwise.
     for (is_satisfied, strict, lenient) in [
-        (info.encrypted, r#"encryption = "required""#, r#"encryption = "recommended"   # or "not-needed""#),
+        (info.encrypted, r#"encryption = "required""#, unencrypted),
         (
             info.has_end_marker,
             r#"end-marker = "required""#,
