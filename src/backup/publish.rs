@@ -241,17 +241,18 @@ impl TargetDirectory {
     /// Removes the report that [`write_refusal_report`] wrote for an earlier run of the same backup.
     pub(crate) fn remove_refusal_report(&self, receipt: &Receipt) {
         let report = names::refused(receipt);
-        if self.files.exists(&report).unwrap_or(false) {
-            let _ = self.files.remove(&report);
-        }
-
-        let ascii_report = names::refused_in_ascii(receipt);
-        if ascii_report != report
-            && let Ok(refused) = receipts::read(&*self.files, &ascii_report, "")
-            && refused.family == receipt.family
-            && refused.plan_entry == receipt.plan_entry
-        {
-            let _ = self.files.remove(&ascii_report);
+        let mut candidates = Vec::from(names::formerly_refused(receipt));
+        candidates.push(report.clone());
+        candidates.dedup();
+        for name in candidates.iter().filter(|name| self.files.exists(name).unwrap_or(false)) {
+            // An earlier version may have stored the report of another backup under any of these names.
+            let is_own = match receipts::read(&*self.files, name, "") {
+                Ok(refused) => names::refused(&refused) == report,
+                Err(_) => *name == report,
+            };
+            if is_own {
+                let _ = self.files.remove(name);
+            }
         }
     }
 

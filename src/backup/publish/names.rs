@@ -8,11 +8,13 @@
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
+use sha2::{Digest as _, Sha256};
 use veritar_core::base_name_str;
 use veritar_verify::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;
+use crate::command::command_series;
 use crate::naming::{hostname, readable, sanitize};
 
 /// The name of the directory's lock file.
@@ -104,23 +106,38 @@ pub(super) fn failed(archive: &str, number: u32) -> String {
 /// Returns the name of the report on a *refused* run, which is one that failed before it started to write an archive.
 /// The name includes this host, so that hosts do not overwrite each other's reports.
 pub(super) fn refused(receipt: &Receipt) -> String {
-    refused_with(receipt, readable)
+    let name = backup_name(receipt);
+    let mut file_name = readable(name);
+    // Names such as `a b` and `a_b` have the same readable form, so a digest tells them apart.
+    if file_name != name {
+        let digest = Sha256::digest(name.as_bytes());
+        let number = digest.iter().take(4).fold(0, |number, byte| (number << 8) | u32::from(*byte));
+        file_name = format!("{file_name}-{number:08x}");
+    }
+    refused_with(receipt, &file_name)
 }
 
-/// Returns the name that earlier releases gave to the report on a [`refused`] run. They replaced all letters outside
-/// ASCII, so different backups could share this name.
-pub(super) fn refused_in_ascii(receipt: &Receipt) -> String {
-    refused_with(receipt, sanitize)
+/// Returns the names that earlier versions gave to the report on a [`refused`] run. Different backups could share them.
+pub(super) fn formerly_refused(receipt: &Receipt) -> [String; 2] {
+    let name = receipt.plan_entry.as_deref().unwrap_or_else(|| base_name_str(backup_name(receipt)));
+    [sanitize(name), readable(name)].map(|file_name| refused_with(receipt, &file_name))
 }
 
-fn refused_with(receipt: &Receipt, file_name_of: fn(&str) -> String) -> String {
-    // A machine can have several command backups, so the file name includes the name of the backup. For every other
-    // product, a machine has only one series, so the product and the host are enough.
-    let name = if receipt.product == "command" { base_name_str(&receipt.family) } else { "" };
-    // If the run executes an entry of a backup plan, the name of that entry is used instead.
-    let name = receipt.plan_entry.as_deref().unwrap_or(name);
-    let dash = if name.is_empty() { "" } else { "-" };
-    format!("{REFUSED_PREFIX}{}-{}{dash}{}.json", receipt.product, sanitize(&hostname()), file_name_of(name))
+/// Returns the name that distinguishes a backup from the other backups of its product on this machine.
+fn backup_name(receipt: &Receipt) -> &str {
+    match &receipt.plan_entry {
+        Some(entry) => entry,
+        None if receipt.product == "command" => {
+            receipt.family.strip_prefix(&command_series("")).unwrap_or_else(|| base_name_str(&receipt.family))
+        }
+        // For every other product, a machine has only one series.
+        None => "",
+    }
+}
+
+fn refused_with(receipt: &Receipt, file_name: &str) -> String {
+    let dash = if file_name.is_empty() { "" } else { "-" };
+    format!("{REFUSED_PREFIX}{}-{}{dash}{file_name}.json", receipt.product, sanitize(&hostname()))
 }
 
 /// Returns whether this is the name of the report on a [`refused`] run.
