@@ -189,6 +189,8 @@ pub struct Audit {
     pub ignored: Vec<String>,
     /// The identifiers in `ignored` that were left out only because the user has ended all series of the cluster.
     pub ended: Vec<String>,
+    /// The requirements that were checked.
+    pub options: AuditOptions,
 }
 
 impl Audit {
@@ -225,7 +227,7 @@ pub struct BackupSet {
 }
 
 impl BackupSet {
-    fn has_all_parts(&self) -> bool {
+    pub(crate) fn has_all_parts(&self) -> bool {
         self.parts.iter().filter(|part| part.archive.is_some()).count() == PartKind::ALL.len()
     }
 
@@ -273,6 +275,7 @@ impl BackupSet {
             // A passing archive is only left out of a restore if it comes from another cluster.
             let reason = match self.newest_passing(part.kind, records) {
                 Some(other) => format!("{} comes from another cluster", escaped_short(other.file_name().as_bytes())),
+                None if part.status == PartStatus::Missing => "there is no backup".to_owned(),
                 None => "no backup passes".to_owned(),
             };
             return Some(format!("{title}: everything, because {reason}{failure_note}"));
@@ -314,6 +317,16 @@ impl BackupSet {
 
     /// Describes where the archives come from, in the form "of HOSTS in DIRECTORIES".
     pub fn origin(&self, records: &[ArchiveRecord]) -> String {
+        self.origin_with(records, |_| "in")
+    }
+
+    /// Like [`Self::origin`], but calls the directories by that word, because their names can be any word.
+    pub(crate) fn explicit_origin(&self, records: &[ArchiveRecord]) -> String {
+        self.origin_with(records, |count| if count == 1 { "in the directory" } else { "in the directories" })
+    }
+
+    /// `introduction` returns the words that precede a given number of directories.
+    fn origin_with(&self, records: &[ArchiveRecord], introduction: fn(usize) -> &'static str) -> String {
         let archives =
             || self.history.iter().filter_map(|index| records.get(*index)).filter(|record| !record.is_deleted);
         let hosts: BTreeSet<&str> = archives().filter_map(|record| record.recorded("host")).collect();
@@ -330,7 +343,7 @@ impl BackupSet {
             phrases.push(format!("of {}", list(&hosts)));
         }
         if !directories.is_empty() {
-            phrases.push(format!("in {}", list(&directories)));
+            phrases.push(format!("{} {}", introduction(directories.len()), list(&directories)));
         }
         phrases.join(" ")
     }
@@ -411,5 +424,5 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
         Some(Unverified::Failed) => verdict = verdict.max(Readiness::Undecided),
         None => {}
     }
-    Audit { verdict, sets, unassigned, unidentified, unread: Vec::new(), ignored, ended }
+    Audit { verdict, sets, unassigned, unidentified, unread: Vec::new(), ignored, ended, options: options.clone() }
 }

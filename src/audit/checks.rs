@@ -220,7 +220,10 @@ impl<'a> SetChecks<'a> {
             } else {
                 String::new()
             };
-            return self.add(&code::AUDIT_PART_MISSING, format!("{title}: no archive found{note}"));
+            let message = format!("{title}: no archive found{note}");
+            let mut finding = Finding::new(&code::AUDIT_PART_MISSING, Location::whole(), message);
+            finding.why = Some(why_needed(part.kind).to_owned());
+            return self.findings.push(finding);
         };
         let name = name(record);
         match part.status {
@@ -281,8 +284,12 @@ impl<'a> SetChecks<'a> {
             for finding in findings.take(MAX_REPEATED) {
                 // A newer veritar may have codes that this one does not know.
                 let code = code::find(&finding.code).unwrap_or(&code::AUDIT_PART_DAMAGED);
-                let mut repeated =
-                    Finding::new(code, Location::whole(), format!("{title}: {name}: {}", finding.message));
+                // The rest of this message names the product, which the title already does.
+                let message = match finding.message.split_once("; ") {
+                    Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem,
+                    _ => &*finding.message,
+                };
+                let mut repeated = Finding::new(code, Location::whole(), format!("{title}: {name}: {message}"));
                 repeated.severity = severity;
                 repeated.why = Some(finding.why.to_string()).filter(|why| !why.is_empty());
                 repeated.fix = Some(finding.help.to_string()).filter(|help| !help.is_empty());
@@ -441,6 +448,16 @@ impl<'a> SetChecks<'a> {
             );
             self.add(&code::AUDIT_OTHER_REPLICA, message);
         }
+    }
+}
+
+/// Explains what is lost if a part has no backup.
+fn why_needed(kind: PartKind) -> &'static str {
+    match kind {
+        PartKind::Swarm => "Without a Swarm backup, services, networks, secrets and configs are lost.",
+        PartKind::Ucp => "Without a UCP backup, users and access control are lost.",
+        PartKind::Dtr => "Without a backup of the DTR metadata, the names of all images are lost.",
+        PartKind::Images => "Without a backup of the images, all images in the registry are lost.",
     }
 }
 

@@ -168,7 +168,7 @@ fn join_complements(clusters: &mut BTreeMap<&str, Vec<usize>>, records: &[Archiv
         }
     }
 
-    // An ignored cluster is never merged, because `--ignore-cluster` would then also drop the archives of the other one.
+    // An ignored cluster is never merged, because `--ignore-cluster` would then also drop the other cluster.
     let ignored_ids: BTreeSet<&str> = clusters
         .iter()
         .filter(|(id, archives)| is_cluster_named_in(&options.ignored, Some(id), archives, records))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message};
-use veritar_report::{styled_verdict, write_json_pretty};
+use veritar_report::{TextWriter, styled_verdict, write_json_pretty};
 use veritar_verify::document::{Overall, RehearsalReport, RehearsedArchive, Step};
 
 use super::Rehearsal;
@@ -56,7 +56,7 @@ impl RehearsalRun {
     ///
     /// # Errors
     /// The output could not be written.
-    pub fn write_text(&self, out: &mut dyn Write) -> io::Result<()> {
+    pub fn write_text(&self, out: &mut dyn TextWriter) -> io::Result<()> {
         let verdict = self.verdict();
         let summary = match verdict {
             Overall::Pass => format!("restored in {}", seconds(self.recovery_time())),
@@ -131,7 +131,7 @@ impl From<&Rehearsal> for RehearsedArchive {
     }
 }
 
-fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()> {
+fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Result<()> {
     let source = escaped(rehearsal.source.as_bytes());
     writeln!(out, "{} {source}: {}", styled_verdict(rehearsal.verdict()), escaped_message(&rehearsal.product))?;
     if let Some(error) = &rehearsal.error {
@@ -144,7 +144,7 @@ fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()>
             Some(fix) => escaped_message(fix),
             None => code.fix.to_owned(),
         };
-        writeln!(out, "    {fix}")?;
+        out.prose("    ", &fix)?;
     }
 
     if let Some(engine) = &rehearsal.engine {
@@ -160,10 +160,10 @@ fn write_rehearsal(out: &mut dyn Write, rehearsal: &Rehearsal) -> io::Result<()>
     let steps: Vec<String> =
         rehearsal.steps.iter().map(|step| format!("{} {}", step.name, seconds(step.duration))).collect();
     if !steps.is_empty() {
-        writeln!(out, "  time: {}", steps.join(", "))?;
+        out.prose("  time: ", &steps.join(", "))?;
     }
     if let Some(data) = rehearsal.not_tried() {
-        writeln!(out, "  not tried: {data}")?;
+        out.prose("  not tried: ", data)?;
     }
     Ok(())
 }

@@ -69,7 +69,8 @@ pub(super) fn write_parts(
     for (part, archive) in parts.iter().zip(archives) {
         let style = if part.status == PartStatus::Present { GREEN } else { RED };
         let (title, status) = (part.kind.title(), part.status.as_str());
-        write!(out, "{:INDENT$}{title:<TITLE_COLUMNS$} {style}{status:<STATUS_COLUMNS$}{style:#}", "")?;
+        let padded_to = if archive.is_some() { STATUS_COLUMNS } else { 0 };
+        write!(out, "{:INDENT$}{title:<TITLE_COLUMNS$} {style}{status:<padded_to$}{style:#}", "")?;
         match archive {
             None => writeln!(out)?,
             Some(cells) if fits => writeln!(out, " {}", cells.on_one_line())?,

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use veritar_core::code::Severity;
-use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, shell_quoted};
+use veritar_core::code::{self, Severity};
+use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, human_duration, shell_quoted};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_verify::document::{ArchiveRecord, Unverified};
 
@@ -31,6 +31,8 @@ pub struct AuditTextOptions<'a> {
     pub has_steps: bool,
     /// Whether a terminal gets all details. Other destinations always do.
     pub is_verbose: bool,
+    /// Whether to suggest options that `veritar audit` has, but `veritar restore` lacks.
+    pub has_audit_hints: bool,
     /// The directory that was audited, if there was only one. Suggested commands refer to it.
     pub directory: Option<&'a str>,
 }
@@ -46,7 +48,8 @@ impl AuditTextOptions<'_> {
 /// # Errors
 /// The output could not be written.
 pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
-    write_audit_with(out, audit, records, AuditTextOptions { has_steps: true, is_verbose: true, directory: None })
+    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: true, directory: None };
+    write_audit_with(out, audit, records, options)
 }
 
 /// Like [`write_audit`], but writes only what `options` select.
@@ -60,13 +63,16 @@ pub fn write_audit_with(
     options: AuditTextOptions<'_>,
 ) -> io::Result<()> {
     let total = total_line(audit, records);
-    out.headline("", &total)?;
-    writeln!(out)?;
+    // Scripts may read either the first or the last line. On a terminal, only the last line is sure to stay visible.
+    let is_terminal = out.width().is_some();
+    if !is_terminal {
+        writeln!(out, "{total}\n")?;
+    }
 
     match &audit.sets[..] {
         [] => {}
         [set] => write_only_cluster(out, set, records, options)?,
-        sets => write_clusters(out, sets, records)?,
+        sets => write_clusters(out, sets, records, options)?,
     }
 
     for unread in &audit.unread {
@@ -75,10 +81,46 @@ pub fn write_audit_with(
     write_unverified(out, records)?;
     write_unidentified(out, audit, records)?;
     write_ignored(out, audit, records, options)?;
-    if audit.sets.is_empty() && audit.ignored.is_empty() && !audit.unassigned.is_empty() {
+    let mut unassigned = audit.unassigned.iter().filter_map(|index| records.get(*index));
+    let has_other_backups = unassigned.any(|record| why_locked(record).is_none());
+    if audit.sets.is_empty() && audit.ignored.is_empty() && has_other_backups {
         suggest_verify(out, audit, records, options.directory)?;
     }
-    out.headline("", &total)
+
+    if is_terminal && options.has_audit_hints {
+        write_assumptions(out, audit)?;
+    }
+    match &audit.sets[..] {
+        [set] if is_terminal && set.verdict == audit.verdict => {
+            let age = describe_age(set, audit, records).map(|age| format!(": {age}")).unwrap_or_default();
+            out.headline("", &format!("{} 1 cluster{age}", styled(audit.verdict)))
+        }
+        _ => out.headline("", &total),
+    }
+}
+
+/// Says how old the oldest archive of a set is at the time of the restore.
+fn describe_age(set: &BackupSet, audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
+    let (oldest, newest) = set.period(records);
+    let seconds = audit.options.restore_time.duration_since(oldest?).as_secs();
+    let subject = if oldest == newest { "its backup" } else { "the backup of its oldest part" };
+    (seconds >= 0).then(|| format!("{subject} is {} old", human_duration(seconds)))
+}
+
+/// Writes what the audit did not check because an option was not given.
+fn write_assumptions(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
+    if let [set] = &audit.sets[..]
+        && audit.options.parts.is_empty()
+        && !set.has_all_parts()
+    {
+        let titles: Vec<&str> = set.parts.iter().map(|part| part.kind.title()).collect();
+        let titles = titles.join(" and ");
+        out.prose("", &format!("The cluster was assumed to have only {titles}; use --parts if it has more."))?;
+    }
+    if !audit.sets.is_empty() && audit.options.max_age.is_none() {
+        out.prose("", "The age of the backups was not checked; use --max-age to set a limit.")?;
+    }
+    Ok(())
 }
 
 /// Writes the parts, errors, restore steps and warnings of the only cluster of an audit.
@@ -89,6 +131,9 @@ fn write_only_cluster(
     options: AuditTextOptions<'_>,
 ) -> io::Result<()> {
     let mut explained = Explained::new();
+    // On a terminal, the last line of the report gives the verdict.
+    let verdict = if out.width().is_none() { Some(set.verdict) } else { None };
+    write_header(out, verdict, set, records)?;
     write_set(out, set, records, &mut explained)?;
     writeln!(out)?;
 
@@ -128,18 +173,22 @@ fn write_only_cluster(
 }
 
 /// Writes an overview of several clusters. There can be dozens, so those that are ready get only their header.
-fn write_clusters(out: &mut dyn TextWriter, sets: &[BackupSet], records: &[ArchiveRecord]) -> io::Result<()> {
+fn write_clusters(
+    out: &mut dyn TextWriter,
+    sets: &[BackupSet],
+    records: &[ArchiveRecord],
+    options: AuditTextOptions<'_>,
+) -> io::Result<()> {
     let mut explained = Explained::new();
     for set in sets {
-        if set.verdict == Readiness::Ready {
-            write_header(out, set, records)?;
-        } else {
+        write_header(out, Some(set.verdict), set, records)?;
+        if set.verdict != Readiness::Ready {
             write_set(out, set, records, &mut explained)?;
         }
     }
 
     writeln!(out, "\nTo see the warnings and restore steps of one cluster: --cluster ID")?;
-    if sets.iter().any(|set| set.verdict != Readiness::Ready && set.cluster.is_some()) {
+    if options.has_audit_hints && sets.iter().any(|set| set.verdict != Readiness::Ready && set.cluster.is_some()) {
         writeln!(out, "To leave out a cluster that no longer exists: --ignore-cluster ID")?;
     }
     writeln!(out)
@@ -163,13 +212,25 @@ fn write_ignored(
 
     let shown = if options.is_brief(out) { MAX_UNASSIGNED } else { audit.unassigned.len() };
     for record in audit.unassigned.iter().take(shown).filter_map(|index| records.get(*index)) {
-        out.headline(&format!("  ignored {}: ", escaped(record.source.as_bytes())), "belongs to no part of a cluster")?;
+        let reason = why_locked(record).unwrap_or("belongs to no part of a cluster");
+        out.headline(&format!("  ignored {}: ", escaped(record.source.as_bytes())), reason)?;
     }
     let more = audit.unassigned.len().saturating_sub(shown);
     if more > 0 {
         writeln!(out, "  ignored {more} more; --verbose lists all")?;
     }
     Ok(())
+}
+
+/// Explains why an archive could not be decrypted. Returns `None` if no secret is missing.
+fn why_locked(record: &ArchiveRecord) -> Option<&'static str> {
+    let reasons = [
+        (&code::OPENPGP_PASSPHRASE_MISSING, "it is encrypted, and its passphrase is missing; use --passphrase-file"),
+        (&code::OPENPGP_PASSPHRASE_WRONG, "it is encrypted, and the passphrase is wrong"),
+        (&code::OPENPGP_KEY_MISSING, "it is encrypted, and its secret key is missing; use --secret-key"),
+    ];
+    let has_finding = |id: &str| record.findings.iter().any(|finding| finding.code == id);
+    reasons.into_iter().find(|(code, _)| has_finding(code.id)).map(|(_, reason)| reason)
 }
 
 /// Writes the command that checks archives which are not the backups of a cluster.
@@ -300,8 +361,13 @@ fn styled(verdict: Readiness) -> String {
     format!("{style}{}{style:#}", word(verdict).to_uppercase())
 }
 
-/// Writes the verdict, the cluster, its hosts and directories, and the time of its newest archive.
-fn write_header(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
+/// Writes the `verdict`, if given, the cluster, its hosts and directories, and the time of its newest archive.
+fn write_header(
+    out: &mut dyn TextWriter,
+    verdict: Option<Readiness>,
+    set: &BackupSet,
+    records: &[ArchiveRecord],
+) -> io::Result<()> {
     let cluster = match &set.cluster {
         Some(id) => format!("cluster {}", escaped(id.as_bytes())),
         None => "cluster without identifier".to_owned(),
@@ -311,23 +377,23 @@ fn write_header(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRec
         (_, Some(time)) => format!(", backed up {}", time.strftime(TIME_FORMAT)),
         (_, None) => String::new(),
     };
-    let verdict = styled(set.verdict);
+    let verdict = verdict.map(|verdict| format!("{} ", styled(verdict))).unwrap_or_default();
     if origin.is_empty() {
-        writeln!(out, "{verdict} {cluster}{newest}")
+        writeln!(out, "{verdict}{cluster}{newest}")
     } else if out.width().is_some() {
-        writeln!(out, "{verdict} {cluster}{newest}\n  archives {origin}")
+        writeln!(out, "{verdict}{cluster}{newest}\n  archives {}", set.explicit_origin(records))
     } else {
-        writeln!(out, "{verdict} {cluster} {origin}{newest}")
+        writeln!(out, "{verdict}{cluster} {origin}{newest}")
     }
 }
 
+/// Writes the parts, rehearsals and errors of a set, which follow its header.
 fn write_set<'a>(
     out: &mut dyn TextWriter,
     set: &'a BackupSet,
     records: &[ArchiveRecord],
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
-    write_header(out, set, records)?;
     write_parts(out, set, &set.parts, records)?;
     write_rehearsals(out, set, records)?;
     write_findings(out, set, Severity::Error, explained)?;

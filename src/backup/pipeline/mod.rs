@@ -28,7 +28,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_core::{SecretProvider, escaped_path};
+use veritar_core::{SecretProvider, code, escaped_path};
 use veritar_verify::document::{Receipt, VerifiedBytes, named_series};
 use veritar_verify::{Layer, Outcome, ParityLayout, Verdict};
 
@@ -47,6 +47,11 @@ use succession::{assume_passed, join_series};
 
 /// The time between two attempts to lock the target directory.
 const LOCK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The advice for `veritar backup command` if the data has an unknown format.
+const UNKNOWN_FORMAT_FIX: &str = "Check that this is the data that you meant to back up. To back up a file in a format \
+                                  that veritar does not know, put it in a directory, and give that directory with \
+                                  `--path`.";
 
 /// The result of a backup.
 #[derive(Debug)]
@@ -261,6 +266,11 @@ fn run(
         result.receipt.add_warning(warning);
     }
     let written = record_stream(streamed, verified, result);
+    for finding in result.outcome.iter_mut().flat_map(|outcome| &mut outcome.findings) {
+        if result.receipt.product == "command" && *finding.code == code::SOURCE_UNRECOGNISED {
+            finding.fix = Some(UNKNOWN_FORMAT_FIX.to_owned());
+        }
+    }
 
     let has_passed = check_verdict_and_encryption(*format, result);
     if has_passed && let Some(outcome) = &result.outcome {

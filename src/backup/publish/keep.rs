@@ -68,16 +68,16 @@ pub enum KeepReason {
 }
 
 impl KeepReason {
-    /// Returns a short name for output.
+    /// Returns the option that keeps the archive, or a short description of the reason.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Newest => "newest",
-            Self::Last => "last",
-            Self::Daily => "daily",
-            Self::Weekly => "weekly",
-            Self::Monthly => "monthly",
-            Self::Yearly => "yearly",
-            Self::Within => "within",
+            Self::Newest => "newest archive",
+            Self::Last => "--keep-last",
+            Self::Daily => "--keep-daily",
+            Self::Weekly => "--keep-weekly",
+            Self::Monthly => "--keep-monthly",
+            Self::Yearly => "--keep-yearly",
+            Self::Within => "--keep-within",
             Self::Larger => "larger",
             Self::Secret => "earlier secret",
             Self::PreviousHost => "previous host name",

@@ -47,49 +47,60 @@ pub enum CommandFailure {
     Monitor(io::Error),
 }
 
-impl fmt::Display for CommandError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` ", self.command)?;
-        let next_step = match &self.cause {
-            CommandFailure::NotFound => {
-                f.write_str("was not run: program not found")?;
-                "install it or give its path"
-            }
-            CommandFailure::NotExecutable(error) => {
-                write!(f, "was not run: program is not executable ({error})")?;
+impl CommandFailure {
+    /// Returns advice on what to do next.
+    pub fn next_step(&self) -> &'static str {
+        match self {
+            Self::NotFound => "install it or give its path",
+            Self::NotExecutable(_) => {
                 "check its mode (chmod +x), noexec mounts, its first line (#!) and its CPU architecture"
             }
-            CommandFailure::Spawn(error) => {
-                write!(f, "was not run: {error}")?;
-                "check the limits for processes, memory and open files"
-            }
-            CommandFailure::Exit(code) => {
-                write!(f, "failed with exit code {code}")?;
-                "fix the error and retry"
-            }
-            CommandFailure::Signal(signal) => {
-                write!(f, "was killed by signal {signal}{}", signal_name(*signal))?;
-                "check `dmesg` for the out-of-memory killer"
-            }
-            CommandFailure::TimedOut(timeout) => {
-                write!(f, "timed out: no output for {} seconds", timeout.as_secs_f64())?;
-                "check what it is waiting for, or allow more time"
-            }
-            CommandFailure::Stopped => {
-                f.write_str("was interrupted")?;
-                "run it again when ready"
-            }
-            CommandFailure::Output(error) => {
-                write!(f, "was terminated because its output could not be written: {error}")?;
-                "check the target (space, quota, disk, network) and retry"
-            }
-            CommandFailure::Monitor(error) => {
-                write!(f, "was terminated because it could not be monitored: {error}")?;
-                "retry"
-            }
-        };
+            Self::Spawn(_) => "check the limits for processes, memory and open files",
+            Self::Exit(_) => "fix the error and retry",
+            Self::Signal(_) => "check `dmesg` for the out-of-memory killer",
+            Self::TimedOut(_) => "check what it is waiting for, or allow more time",
+            Self::Stopped => "run it again when ready",
+            Self::Output(_) => "check the target (space, quota, disk, network) and retry",
+            Self::Monitor(_) => "retry",
+        }
+    }
+}
+
+/// The text continues a sentence whose subject is the command.
+impl fmt::Display for CommandFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotFound => f.write_str("was not run: program not found"),
+            Self::NotExecutable(error) => write!(f, "was not run: program is not executable ({error})"),
+            Self::Spawn(error) => write!(f, "was not run: {error}"),
+            Self::Exit(code) => write!(f, "failed with exit code {code}"),
+            Self::Signal(signal) => write!(f, "was killed by signal {signal}{}", signal_name(*signal)),
+            Self::TimedOut(timeout) => write!(f, "timed out: no output for {} seconds", timeout.as_secs_f64()),
+            Self::Stopped => f.write_str("was interrupted"),
+            Self::Output(error) => write!(f, "was terminated because its output could not be written: {error}"),
+            Self::Monitor(error) => write!(f, "was terminated because it could not be monitored: {error}"),
+        }
+    }
+}
+
+impl CommandError {
+    /// Returns whether the program may still be running, although veritar tried to kill it.
+    pub fn may_be_running(&self) -> bool {
+        self.run.as_ref().is_some_and(|run| run.exit == ExitStatus::Unknown)
+    }
+
+    /// Returns the last lines of stderr, escaped.
+    pub fn last_stderr_lines(&self) -> Vec<String> {
+        let lines = self.run.iter().flat_map(|run| run.last_stderr_lines(MAX_MESSAGE_LINES));
+        lines.map(|line| without_workflow_commands(&line)).collect()
+    }
+}
+
+impl fmt::Display for CommandError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` {}", self.command, self.cause)?;
         if let Some(run) = &self.run {
-            if run.exit == ExitStatus::Unknown && !matches!(self.cause, CommandFailure::Monitor(_)) {
+            if self.may_be_running() && !matches!(self.cause, CommandFailure::Monitor(_)) {
                 write!(f, "; process {} is still running after SIGKILL", run.pid)?;
             }
             let lines = run.last_stderr_lines(MAX_MESSAGE_LINES);
@@ -99,7 +110,7 @@ impl fmt::Display for CommandError {
                 write!(f, "; stderr: {}", without_workflow_commands(&lines.join(" | ")))?;
             }
         }
-        write!(f, "; {next_step}")
+        write!(f, "; {}", self.cause.next_step())
     }
 }
 

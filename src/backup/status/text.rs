@@ -1,9 +1,11 @@
-//! Writes the status of the backups as text for people. Both the first and the last line state the verdict.
+//! Writes the status of the backups as text for people.
+//!
+//! Scripts get the verdict in both the first and the last line. A terminal shows it once.
 
 use std::io::{self, Write};
 
 use veritar_core::{counted, counted_as, human_bytes};
-use veritar_report::styled_verdict;
+use veritar_report::{TextWriter, styled_verdict};
 use veritar_verify::document::Overall;
 
 use super::{Series, Status};
@@ -17,11 +19,23 @@ const DAY: i64 = 24 * HOUR;
 ///
 /// # Errors
 /// Fails if the output cannot be written.
-pub fn write_status(out: &mut dyn Write, status: &Status) -> io::Result<()> {
+pub fn write_status(out: &mut dyn TextWriter, status: &Status) -> io::Result<()> {
+    let is_terminal = out.width().is_some();
+    if let [series] = &status.series[..]
+        && is_terminal
+        && series.overall == status.overall
+        && status.problems.is_empty()
+    {
+        write_series(out, series, false)?;
+        return out.flush();
+    }
+
     let good = status.series.iter().filter(|series| series.overall == Overall::Pass).count();
     let total = status.series.len();
     let verdict = format!("{} {total} series of backups: {good} good", styled_verdict(status.overall));
-    writeln!(out, "{verdict}\n")?;
+    if !is_terminal {
+        writeln!(out, "{verdict}\n")?;
+    }
     for series in &status.series {
         write_series(out, series, status.has_namesake(series))?;
         writeln!(out)?;

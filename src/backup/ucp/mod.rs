@@ -184,7 +184,7 @@ impl Ucp {
             if output_dir.is_some() {
                 return Err(BackupError::Usage(format!(
                     "UCP {version} cannot write to a file, because its --file option requires 3.2; leave out \
-                     --via-folder"
+                     --via-directory"
                 )));
             }
             warnings.push(format!(

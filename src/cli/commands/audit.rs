@@ -101,8 +101,12 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
 
     let directory = only_directory(&args.paths);
-    let text =
-        AuditTextOptions { has_steps: !args.no_steps, is_verbose: args.verbose, directory: directory.as_deref() };
+    let text = AuditTextOptions {
+        has_steps: !args.no_steps,
+        is_verbose: args.verbose,
+        has_audit_hints: true,
+        directory: directory.as_deref(),
+    };
     let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
     let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.

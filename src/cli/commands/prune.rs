@@ -15,6 +15,9 @@ use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
+/// The minimum width of the label before a path.
+const LABEL_COLUMNS: usize = 9;
+
 const EXAMPLES: &str = "Examples:
   # Show what would be deleted if only the last 7 archives were kept
   veritar prune /backups --keep-last 7 --dry-run
@@ -115,12 +118,13 @@ fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneAr
             false => format!("{} ({})", series.name, details.join(", ")),
         };
         writeln!(out, "{}: {deleted} {word}, {kept} kept", escaped(title.as_bytes()))?;
+        let width = if deleted > 0 { word.len().max(LABEL_COLUMNS) } else { LABEL_COLUMNS };
         for path in &result.archives {
-            writeln!(out, "  {word:<9} {}", escaped_path(path))?;
+            writeln!(out, "  {word:<width$} {}", escaped_path(path))?;
         }
         for (path, reasons) in &result.kept {
             let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
-            writeln!(out, "  {:<9} {} ({})", "kept", escaped_path(path), reasons.join(", "))?;
+            writeln!(out, "  {:<width$} {} ({})", "kept", escaped_path(path), reasons.join(", "))?;
         }
     }
     show_warnings(out, &result.all_warnings())

@@ -16,7 +16,7 @@ use veritar_audit::{
 };
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_io::ArchivePath;
-use veritar_report::empty_directory;
+use veritar_report::{TextOutput, TextWriter, empty_directory};
 use veritar_verify::document::Overall;
 use veritar_verify::{Archive, FoundArchives, Progress, Verdict};
 
@@ -39,10 +39,10 @@ const SHOWN_RUNS: usize = 5;
 
 const EXAMPLES: &str = "\
 Examples:
-  # Restore the newest backups in a directory into temporary servers
-  sudo veritar rehearse /backups --passphrase-file pw
+  # As root, restore the newest backups in a directory into temporary servers
+  veritar rehearse /backups --passphrase-file pw
   # Fail if the restore is too slow, and record the result for audits
-  sudo veritar rehearse /backups --max-duration 15m --history rehearsals.jsonl";
+  veritar rehearse /backups --max-duration 15m --history rehearsals.jsonl";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
@@ -398,7 +398,7 @@ fn finish(
     reports: Vec<ReportFile<'_, ReportFormat>>,
 ) -> Result<Exit, CliError> {
     let exit = Exit::from(run.verdict());
-    let write = |out: &mut dyn Write, format| match format {
+    let write = |out: &mut dyn TextWriter, format| match format {
         ReportFormat::Text => run.write_text(out),
         ReportFormat::Json => run.write_json(out),
         ReportFormat::Jsonl => run.write_line(out).and_then(|()| out.flush()),
@@ -411,8 +411,10 @@ fn finish(
     let is_silent = args.reading.effort.quiet && exit == Exit::Pass && args.format == ReportFormat::Text;
     if !is_silent {
         let written = match args.format {
-            ReportFormat::Text => write(&mut output::standard(), args.format),
-            ReportFormat::Json | ReportFormat::Jsonl => write(&mut output::buffered(), args.format),
+            ReportFormat::Text => write(&mut output::text(), args.format),
+            ReportFormat::Json | ReportFormat::Jsonl => {
+                write(&mut TextOutput::new(output::buffered(), None), args.format)
+            }
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));
     }

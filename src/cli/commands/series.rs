@@ -2,13 +2,14 @@
 //! ending a series or holding an archive.
 
 use std::collections::BTreeSet;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_backup::{Expectations, History, Status, Target, TargetDirectory, held_archives, write_status};
 use veritar_core::{base_name_str, escaped};
+use veritar_report::TextWriter;
 use veritar_verify::document::SeriesDecisions;
 
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -82,18 +83,38 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
         }
     }
 
+    let mut out = output::text();
+    // Holds do not affect the status, so a terminal only gets a confirmation.
+    let changes_series = [&args.accept, &args.continued, &args.end].iter().any(|list| !list.is_empty());
+    if has_decisions && !changes_series && out.width().is_some() {
+        confirm_holds(&mut out, args).map_err(|error| CliError::output(&error))?;
+        return Ok(Exit::Pass);
+    }
+
     let status = Status::read(std::slice::from_ref(&args.folder), &Expectations::default(), Timestamp::now());
     let held = held_archives(&args.folder)?;
-    let mut out = output::standard();
-    let write = |out: &mut dyn std::io::Write| {
+    let write = |out: &mut dyn TextWriter| {
         write_status(out, &status)?;
-        held.iter().try_for_each(|(archive, reason)| {
-            let reason = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason.as_bytes())) };
-            writeln!(out, "held {}{reason}", escaped(archive.as_bytes()))
-        })
+        held.iter().try_for_each(|(archive, reason)| write_hold(out, archive, reason))
     };
     write(&mut out).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
     Ok(if has_decisions { Exit::Pass } else { status.overall().into() })
+}
+
+fn write_hold(out: &mut dyn TextWriter, archive: &str, reason: &str) -> io::Result<()> {
+    let reason = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason.as_bytes())) };
+    writeln!(out, "held {}{reason}", escaped(archive.as_bytes()))
+}
+
+/// Writes a line for each hold that was added or removed.
+fn confirm_holds(out: &mut dyn TextWriter, args: &SeriesArgs) -> io::Result<()> {
+    for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
+        write_hold(out, archive, reason)?;
+    }
+    for archive in &args.release {
+        writeln!(out, "released {}", escaped(base_name_str(archive).as_bytes()))?;
+    }
+    out.flush()
 }
 
 /// Applies the options to the stored decisions, and returns the updated decisions.

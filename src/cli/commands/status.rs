@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_backup::{Expectations, Status, Target, write_status, write_status_metrics};
-use veritar_report::write_json_pretty;
+use veritar_report::{TextOutput, TextWriter, write_json_pretty};
 
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::selection::SelectionArgs;
@@ -98,8 +98,8 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     let is_silent = args.quiet && exit == Exit::Pass && args.format == StatusFormat::Text;
     if !is_silent {
         let written = match args.format {
-            StatusFormat::Text => write(&mut output::standard(), args.format, &status),
-            _ => write(&mut output::buffered(), args.format, &status),
+            StatusFormat::Text => write(&mut output::text(), args.format, &status),
+            _ => write(&mut TextOutput::new(output::buffered(), None), args.format, &status),
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));
     }
@@ -126,7 +126,7 @@ fn expectations(args: &StatusArgs) -> Expectations {
     expected
 }
 
-fn write(out: &mut dyn Write, format: StatusFormat, status: &Status) -> std::io::Result<()> {
+fn write(out: &mut dyn TextWriter, format: StatusFormat, status: &Status) -> std::io::Result<()> {
     match format {
         StatusFormat::Text => write_status(out, status),
         StatusFormat::Prometheus => write_status_metrics(out, status),

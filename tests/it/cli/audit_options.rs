@@ -166,3 +166,26 @@ fn a_rehearsal_is_reported_on_one_line() {
         assert_eq!(std::fs::read_to_string(&file).unwrap(), line);
     }
 }
+
+#[test]
+fn a_terminal_gets_one_verdict_and_the_assumptions_behind_it() {
+    if !program("audit on a terminal", "script") {
+        return;
+    }
+    let directory = ready_cluster();
+    let screen = audit_on_terminal(directory.path(), "--no-steps");
+    assert_eq!(screen.matches("READY").count(), 1, "{screen}");
+    assert!(screen.lines().last().unwrap().contains(" days"), "{screen}");
+    assert!(screen.contains("--max-age") && screen.contains("--parts"), "{screen}");
+
+    let screen = audit_on_terminal(directory.path(), "--no-steps --parts swarm --max-age 9999d");
+    assert!(!screen.contains("--max-age") && !screen.contains("--parts"), "{screen}");
+}
+
+#[test]
+fn a_missing_part_is_explained_alone() {
+    let (exit, report, _) = audit(&ready_cluster(), &["--parts", "swarm,ucp", "--no-steps"]);
+    assert_eq!(exit, 1);
+    assert!(report.contains("audit/part-missing") && !report.contains("DTR"), "{report}");
+    assert!(report.lines().all(|line| !line.ends_with(' ')), "{report}");
+}

@@ -138,6 +138,7 @@ fn renamed_options_keep_their_old_names() {
     let shell = site();
     for (command, old, new) in [
         ("ucp-api", "--wait", "--wait-for-backup"),
+        ("ucp", "--via-folder", "--via-directory"),
         ("swarm", "--name", "--archive-name"),
         ("command", "--keep", "--keep-last"),
     ] {
@@ -177,4 +178,43 @@ fn a_terminal_shows_the_verdict_once() {
 
     let failed = screen(&shell, &format!("{backup} -- sh -c 'tar c data | head -c 1000; exit 7'"));
     assert_eq!(["ERROR", "exit code 7", "tar/truncated"].map(|word| count(&failed, word)), [1, 1, 0], "{failed:#?}");
+}
+
+#[test]
+fn similar_names_have_separate_refusal_reports() {
+    for (failed, other) in [("a b", "a_b"), ("a_b", "a b"), ("x/a", "y/a")] {
+        let shell = site();
+        assert_ne!(shell.run(&format!("{BACKUP} --path missing --name '{failed}'")).0, 0);
+        succeed(&shell, &format!("{BACKUP} --path data --name '{other}'"));
+        assert_eq!(shell.run("veritar status to").0, 1, "{failed}");
+
+        succeed(&shell, &format!("{BACKUP} --path data --name '{failed}'"));
+        assert!(!succeed(&shell, "ls -a to").contains("refused"), "{failed}");
+    }
+}
+
+#[test]
+fn data_in_an_unknown_format_is_referred_to_path() {
+    let (code, output, _) = site().run(&format!("{BACKUP} --name app -- seq 1000"));
+    assert_eq!(code, 3, "{output}");
+    assert!(output.contains("--path") && !output.contains("veritar verify -`"), "{output}");
+}
+
+#[test]
+fn a_terminal_shows_nothing_twice() {
+    if !program("cli::backup_options::a_terminal_shows_nothing_twice", "script") {
+        return;
+    }
+    let shell = site();
+    let count = |command: &str, word: &str| screen(&shell, command).iter().filter(|line| line.contains(word)).count();
+    let receipt = json(&shell, &format!("{BACKUP} --path data --name app"));
+    assert_eq!([count("veritar status to", "PASS"), count("veritar series to", "PASS")], [1, 1]);
+
+    let archive = receipt["archive"].as_str().unwrap();
+    assert_eq!(screen(&shell, &format!("veritar series to --hold {archive}")), [format!("held {archive}")]);
+
+    shell.write("fail.sh", b"echo denied >&2; exit 7");
+    for options in ["", "--quiet"] {
+        assert_eq!(count(&format!("{BACKUP} --name app {options} -- sh fail.sh"), "denied"), 1, "{options}");
+    }
 }

@@ -349,7 +349,7 @@ fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool,
     let mut out = format!("{verdict}\n").into_bytes();
     for result in results {
         // Writing to memory cannot fail.
-        let _ = show::result_text(&mut TextOutput::new(&mut out, width), result, verbose);
+        let _ = show::result_text(&mut TextOutput::new(&mut out, width), result, verbose, None);
         out.push(b'\n');
     }
     if is_brief {

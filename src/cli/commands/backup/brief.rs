@@ -3,7 +3,7 @@
 use std::io;
 
 use anstream::adapter::strip_str;
-use veritar_backup::{BackupResult, PublishedArchive};
+use veritar_backup::{BackupError, BackupResult, CommandError, CommandFailure, PublishedArchive};
 use veritar_core::code::Severity;
 use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
 use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_text};
@@ -18,8 +18,13 @@ const MAX_ROWS: usize = 6;
 
 const WARNING_LABEL: &str = "warning: ";
 
-/// Writes the result for a terminal with `width` columns.
-pub(super) fn write_result(out: &mut dyn TextWriter, result: &BackupResult, width: usize) -> io::Result<()> {
+/// Writes the result for a terminal with `width` columns, whose last progress message was `last_message`.
+pub(super) fn write_result(
+    out: &mut dyn TextWriter,
+    result: &BackupResult,
+    width: usize,
+    last_message: Option<&str>,
+) -> io::Result<()> {
     match &result.published {
         Some(published) if result.errors.is_empty() => {
             let mut text = Vec::new();
@@ -29,7 +34,7 @@ pub(super) fn write_result(out: &mut dyn TextWriter, result: &BackupResult, widt
             let free_rows = MAX_ROWS.saturating_sub(rows(&String::from_utf8_lossy(&text), width));
             write_warnings(out, &result.receipt, free_rows, width)?;
         }
-        _ => write_failure(out, result)?,
+        _ => write_failure(out, result, last_message)?,
     }
     out.flush()
 }
@@ -95,9 +100,12 @@ fn write_warnings(out: &mut dyn TextWriter, receipt: &Receipt, free_rows: usize,
 }
 
 /// Writes the cause of a failure with its next step, and the files that the run left.
-fn write_failure(out: &mut dyn TextWriter, result: &BackupResult) -> io::Result<()> {
-    match &result.outcome {
-        Some(outcome) if result.errors.is_empty() => {
+fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: Option<&str>) -> io::Result<()> {
+    match (result.errors.first(), &result.outcome) {
+        (Some(BackupError::Command(error)), _) if result.published.is_none() && !error.may_be_running() => {
+            write_command_failure(out, result, error, last_message)?;
+        }
+        (None, Some(outcome)) => {
             write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], false)?;
             writeln!(out, "The archive was not published.")?;
         }
@@ -113,6 +121,29 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult) -> io::Result<
     }
     write_deleted(out, result)?;
     result.receipt.warnings.iter().try_for_each(|warning| writeln!(out, "{WARNING_LABEL}{}", escaped_message(warning)))
+}
+
+/// Writes how a command failed. The end of its standard error is left out if the terminal has just shown it.
+fn write_command_failure(
+    out: &mut dyn TextWriter,
+    result: &BackupResult,
+    error: &CommandError,
+    last_message: Option<&str>,
+) -> io::Result<()> {
+    let problem = format!("no backup was published, because the command {}", error.cause);
+    out.headline(&format!("{} ", styled_verdict(overall(result))), &escaped_message(&problem))?;
+    writeln!(out, "  command   {}", escaped_message(&error.command))?;
+
+    let lines = error.last_stderr_lines();
+    if lines.last().map(String::as_str) != last_message {
+        lines.iter().try_for_each(|line| writeln!(out, "  stderr    {line}"))?;
+    }
+    // For an exit code, only the command's own output can say what to do.
+    match error.cause {
+        CommandFailure::Exit(_) if lines.is_empty() => writeln!(out, "  stderr    no output"),
+        CommandFailure::Exit(_) => Ok(()),
+        _ => out.prose("  fix       ", error.cause.next_step()),
+    }
 }
 
 /// Counts the rows that `text` fills on a terminal, which breaks long lines itself.

@@ -15,6 +15,11 @@ use crate::cli::args::secrets;
 use crate::cli::args::values;
 use crate::cli::terminal::exit::CliError;
 
+/// The usage that clap generates is wider than 80 columns.
+const USAGE: &str = "\
+veritar backup command [OPTIONS] --to <DIRECTORY> --name <NAME>
+           [-- <COMMAND>...]";
+
 const EXAMPLES: &str = r"Examples:
   # Back up a directory, and keep the last 7 archives
   veritar backup command --name site --path /srv/site --to /backups \
@@ -25,7 +30,7 @@ const EXAMPLES: &str = r"Examples:
     -- pg_dump -Fc shop";
 
 #[derive(Debug, ClapArgs)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, override_usage = USAGE)]
 pub(super) struct CommandArgs {
     /// File or directory to back up
     ///
@@ -53,7 +58,8 @@ pub(super) struct CommandArgs {
     stdin_file: Option<PathBuf>,
     /// Fail if the command prints nothing for this long
     ///
-    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
+    /// Growth of the file or directory in --path also counts as output. Give a duration such as 90s, 10m or 2h. A
+    /// number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,

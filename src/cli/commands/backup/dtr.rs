@@ -16,6 +16,12 @@ use crate::cli::terminal::exit::CliError;
 /// The maximum size of a file with CA certificates.
 const MAX_CA_BYTES: u64 = 1 << 20;
 
+/// The usage that clap generates is wider than 80 columns.
+const USAGE: &str = "\
+veritar backup dtr [OPTIONS] --ucp-url <URL> --ucp-username <NAME>
+           --ucp-password-file <FILE> --to <DIRECTORY>
+           <--ucp-ca <FILE>|--pin-ucp-ca <FILE>|--ucp-insecure-tls>";
+
 const EXAMPLES: &str = r"Examples:
   # Back up the replica on this node
   veritar backup dtr --ucp-url https://ucp.example \
@@ -28,7 +34,7 @@ const EXAMPLES: &str = r"Examples:
     --to /backups --passphrase-file pass --dry-run";
 
 #[derive(Debug, ClapArgs)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, override_usage = USAGE)]
 pub(super) struct DtrArgs {
     /// Address of the Docker engine, as for `docker -H`
     ///

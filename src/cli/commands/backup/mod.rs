@@ -58,9 +58,10 @@ pub(crate) fn run(args: args::Backup, config: Option<&Path>) -> Result<Exit, Cli
     }
 
     notifier.start(&signals);
+    let progress = Arc::clone(&prepared.progress);
     let result = prepared.run(&signals, &[Arc::clone(&notifier)]);
     let mut end = RunEnd::of(&result, exit_code(&result, &signals));
-    if let Err(error) = show::result(&result, common) {
+    if let Err(error) = show::result(&result, common, progress.last_message().as_deref()) {
         error.print();
         // The archive is published, but the caller has not been told, so the run must not count as a pass.
         if end.exit == Exit::Pass {

@@ -100,7 +100,7 @@ impl RunEnd {
     pub(super) fn of(result: &BackupResult, exit: Exit) -> Self {
         let mut text = Vec::new();
         // Writing to memory cannot fail.
-        let _ = show::result_text(&mut text, result, false);
+        let _ = show::result_text(&mut text, result, false, None);
         let has_new_warnings = !result.receipt.new_warnings.is_empty();
         Self { exit, has_new_warnings, text, json: result.receipt.to_json() }
     }

@@ -14,6 +14,8 @@ pub(super) struct ProgressDisplay {
     style: Style,
     /// The number of columns that the current step occupies in the last row of the terminal.
     shown_columns: Mutex<usize>,
+    /// The last message that was shown on a terminal.
+    last_message: Mutex<Option<String>>,
 }
 
 #[derive(Clone, Copy)]
@@ -35,7 +37,7 @@ impl ProgressDisplay {
             Some((width, _)) if !wants_every_step => Style::CurrentStep { width: width.0.into() },
             _ => Style::Lines,
         };
-        Self { style, shown_columns: Mutex::new(0) }
+        Self { style, shown_columns: Mutex::new(0), last_message: Mutex::new(None) }
     }
 
     pub(super) fn show(&self, event: &CommandProgress<'_>) {
@@ -47,8 +49,17 @@ impl ProgressDisplay {
                 // The last column is left empty, because some terminals would start a new row after it.
                 self.show_step(&shortened(&event.to_string(), width.saturating_sub(1)));
             }
+            (CommandProgress::Message(message), Style::CurrentStep { .. }) => {
+                output::print_message(message);
+                *self.last_message.lock().unwrap_or_else(PoisonError::into_inner) = Some((*message).to_owned());
+            }
             _ => output::print_message(&event.to_string()),
         }
+    }
+
+    /// Returns the last message that was shown on a terminal, such as a line of a command's standard error.
+    pub(super) fn last_message(&self) -> Option<String> {
+        self.last_message.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Erases the current step. This must be called before anything else is printed.

@@ -18,13 +18,15 @@ use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
 /// Prints the result. With `--quiet`, a successful backup shows only its new warnings.
-pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), CliError> {
+///
+/// `last_message` is the last progress message on the terminal, which is not repeated.
+pub(super) fn result(result: &BackupResult, common: &CommonArgs, last_message: Option<&str>) -> Result<(), CliError> {
     let written = match common.format {
         ReportFormat::Text if common.effort.quiet && result.is_success() => match &result.receipt.new_warnings[..] {
             [] => Ok(()),
             _ => new_warnings(&mut output::standard(), result),
         },
-        ReportFormat::Text => result_text(&mut output::text(), result, common.verbose),
+        ReportFormat::Text => result_text(&mut output::text(), result, common.verbose, last_message),
         ReportFormat::Json | ReportFormat::Jsonl => {
             let mut out = output::json(common.format.json_layout());
             out.write_all(&result.receipt.to_json()).and_then(|()| out.flush())
@@ -35,9 +37,14 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs) -> Result<(), C
 
 /// Writes the result as text. A terminal gets the short form, unless `verbose` is set. In the long form, the verdict is
 /// printed before and after the details, if there are any.
-pub(super) fn result_text(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
+pub(super) fn result_text(
+    out: &mut dyn TextWriter,
+    result: &BackupResult,
+    verbose: bool,
+    last_message: Option<&str>,
+) -> std::io::Result<()> {
     if !verbose && let Some(width) = out.width() {
-        return brief::write_result(out, result, width);
+        return brief::write_result(out, result, width, last_message);
     }
 
     let verdict = format!("{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)));

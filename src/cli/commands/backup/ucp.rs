@@ -59,9 +59,9 @@ pub(super) struct UcpArgs {
     ///
     /// The directory must be on the manager, and writable by nobody:nogroup. veritar reads the file and then removes
     /// it. This requires UCP 3.2 or later. By default, UCP writes to standard output.
-    #[arg(long, value_name = "DIRECTORY")]
+    #[arg(long, alias = "via-folder", value_name = "DIRECTORY")]
     #[arg(hide_short_help = true)]
-    via_folder: Option<PathBuf>,
+    via_directory: Option<PathBuf>,
     /// Have UCP encrypt the archive with the passphrase
     ///
     /// UCP's own restore command can then decrypt the archive.
@@ -105,7 +105,7 @@ impl UcpArgs {
                 Selinux::No => Some(false),
             },
             passphrase: if self.encrypt_by_product { passphrase.cloned() } else { None },
-            output_dir: self.via_folder.clone(),
+            output_dir: self.via_directory.clone(),
         })))
     }
 }

@@ -13,6 +13,11 @@ use crate::cli::args::values;
 use crate::cli::args::{files, options, secrets};
 use crate::cli::terminal::exit::CliError;
 
+/// The usage that clap generates is wider than 80 columns.
+const USAGE: &str = "\
+veritar backup ucp-api [OPTIONS] --url <URL> --token-file <FILE>
+           --to <DIRECTORY>";
+
 const EXAMPLES: &str = r"Examples:
   # Back up UCP, with its /srv/ucp mounted here at /mnt/ucp
   veritar backup ucp-api --url https://ucp.example --token-file token \
@@ -25,7 +30,7 @@ const EXAMPLES: &str = r"Examples:
     --to /backups --passphrase-file pass --wait-for-backup 30m";
 
 #[derive(Debug, ClapArgs)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, override_usage = USAGE)]
 pub(super) struct UcpApiArgs {
     /// URL of UCP, as `https://HOST[:PORT]`
     #[arg(long, value_name = "URL")]

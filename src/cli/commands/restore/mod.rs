@@ -17,8 +17,8 @@ use std::process::Command;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditOptions, AuditedArchive as _, BackupSet, PartKind, Readiness, add_receipts, audit, without_rejected,
-    write_audit, write_restore_losses, write_restore_step,
+    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, PartKind, Readiness, add_receipts, audit,
+    without_rejected, write_audit_with, write_restore_losses, write_restore_step,
 };
 use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
@@ -40,10 +40,10 @@ use terminal::Answer;
 
 const EXAMPLES: &str = "\
 Examples:
-  # Restore a cluster on this machine, and confirm each step
-  sudo veritar restore /backups --passphrase-file pw
+  # As root, restore a cluster on this machine, and confirm each step
+  veritar restore /backups --passphrase-file pw
   # Continue a restore that was interrupted
-  sudo veritar restore --passphrase-file pw
+  veritar restore --passphrase-file pw
 
 Exit codes: 0 if all steps are done, 1 if a step failed or the restore was
 refused, 3 if you stopped the restore or no usable backup was found.";
@@ -229,8 +229,9 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
 }
 
 fn print_audit(audited: &Audit, records: &[ArchiveRecord]) {
+    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: false, directory: None };
     output::print_report(|out| {
-        write_audit(out, audited, records)?;
+        write_audit_with(out, audited, records, options)?;
         writeln!(out)
     });
 }
