@@ -195,7 +195,9 @@ fn similar_names_have_separate_refusal_reports() {
 
 #[test]
 fn data_in_an_unknown_format_is_referred_to_path() {
-    let (code, output, _) = site().run(&format!("{BACKUP} --name app -- seq 1000"));
+    let shell = site();
+    shell.write("blob", &[1, 255, 7, 200].repeat(2000));
+    let (code, output, _) = shell.run(&format!("{BACKUP} --name app -- cat blob"));
     assert_eq!(code, 3, "{output}");
     assert!(output.contains("--path") && !output.contains("veritar verify -`"), "{output}");
 }
