@@ -59,7 +59,7 @@ pub(super) enum Command {
     /// files, or if a single bit of a gzip file has flipped. Otherwise, the new archive contains all members that could
     /// be read, including those after the damage. FILE.members.txt then lists which members are known to be intact.
     ///
-    /// TMPDIR needs enough space for the unpacked content of the archive.
+    /// TMPDIR may need twice as much space as the unpacked content of the archive.
     Repair(repair::RepairArgs),
     /// Show what changed between two archives
     ///
@@ -73,7 +73,7 @@ pub(super) enum Command {
     Find(find::FindArgs),
     /// List, write and test rules that say what a backup must contain
     Rules(rules::Rules),
-    /// Make a backup, and keep it only if it passes verification
+    /// Make a backup, and publish it only if it passes verification
     Backup(Box<backup::args::Backup>),
     /// Show when each backup last succeeded
     ///
@@ -95,9 +95,9 @@ pub(super) enum Command {
     Rehearse(Box<rehearse::RehearseArgs>),
     /// Restore a cluster on this machine, step by step
     ///
-    /// This runs the steps that `veritar audit` prints, and asks for confirmation before each one. The machine must not
-    /// be part of a Swarm or have running containers. After an interruption, run `veritar restore` again to continue.
-    /// This command must run as root.
+    /// This runs the steps that `veritar audit` prints, and asks for confirmation before each step that changes
+    /// something. The machine must not be part of a Swarm or have running containers. After an interruption, run
+    /// `veritar restore` again to continue. This command must run as root.
     Restore(Box<restore::RestoreArgs>),
     /// Remove the autolock from a restored Swarm directory
     ///

@@ -37,8 +37,8 @@ pub(crate) struct Audit {
     pub(crate) search: SearchArgs,
     /// Parts that each cluster must have
     ///
-    /// Separate several parts with commas. By default, a cluster needs all parts up to the last one that has a backup,
-    /// in the order swarm, ucp, dtr, images.
+    /// Separate several parts with commas. The order of the parts is swarm, ucp, dtr, images. By default, a part that
+    /// has a backup is required, and so are all parts before it.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = "Requirements", hide_short_help = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]

@@ -170,8 +170,10 @@ pub(crate) struct CheckArgs {
     /// Apply this rule set or rule file [default: auto]
     ///
     /// A rule set says what a backup must contain; `veritar rules list` shows the built-in ones. `auto` selects the
-    /// rule set that matches the archive. `none` applies no rules of any product, but still checks for damage, also in
-    /// dumps and databases. The option can be repeated, and the environment variable VERITAR_RULES can also set it.
+    /// rule set that matches the archive. `none` turns off all product rules. The archive, and the dumps and databases
+    /// in it, are then still checked for damage.
+    ///
+    /// The option can be repeated, and the environment variable VERITAR_RULES can also set it.
     #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES", hide_env = true, help_heading = "Checks")]
     pub(crate) rules: Vec<String>,
     /// Pass intact archives that no rules match

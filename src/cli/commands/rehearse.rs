@@ -50,7 +50,7 @@ pub(crate) struct RehearseArgs {
     /// Archives to restore, or directories
     ///
     /// From a directory, the newest archive of each series is restored. Archives form a series if their receipts name
-    /// the same series or, without receipts, if their names differ only in dates and numbers.
+    /// the same series or, without receipts, if their names differ only in date or version.
     #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Directory for the restored data

@@ -39,8 +39,8 @@ pub(crate) struct SeriesArgs {
     folder: Target,
     /// Accept a changed host, passphrase or key
     ///
-    /// The newest archive of the series can then replace the existing archives that have a different host, passphrase
-    /// or key, so the retention policy can delete them. This option can be repeated.
+    /// The retention policy may then delete the existing archives that were made with an earlier host, passphrase or
+    /// key. This option can be repeated.
     #[arg(long, value_name = "SERIES")]
     accept: Vec<String>,
     /// Continue the series OLD under the name NEW

@@ -36,7 +36,7 @@ pub(crate) struct StatusArgs {
     #[arg(required = true, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folders: Vec<Target>,
-    /// Fail if a series has no good backup this recent
+    /// Fail if the last good backup is older than this
     ///
     /// Give a duration such as 26h or 8d. A number without a unit means days.
     ///

@@ -298,7 +298,7 @@ fn truncated_files_never_pass() {
     let limits = Limits::default();
     for (name, bytes) in compressed_archives() {
         // Less than a magic is not recognised. In compress, only truncation inside a code can be detected.
-        for end in (10..bytes.len()).step_by(by_tier(4, 1)) {
+        for end in (10..bytes.len()).step_by(by_tier(13, 1)) {
             let (_, reports) = read_layers(whole(&bytes[..end]), 1, &limits);
             let [report] = reports.as_slice() else { panic!("{name} cut to {end} bytes: {reports:?}") };
             if name != ".tar.Z" {

@@ -115,7 +115,7 @@ pub(super) struct CommonArgs {
     #[arg(long = "archive-name", alias = "name", value_name = "NAME")]
     #[arg(hide_short_help = true)]
     pub(super) name: Option<String>,
-    /// none, gzip or zstd
+    /// Compress the archive: none, gzip or zstd
     ///
     /// A compression level can follow the format, as in gzip:9.
     #[arg(long, value_name = "FORMAT", default_value = "none", help_heading = "Compression and encryption")]

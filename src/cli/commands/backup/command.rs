@@ -34,7 +34,7 @@ const EXAMPLES: &str = r"Examples:
 pub(super) struct CommandArgs {
     /// File or directory to back up
     ///
-    /// With a command, veritar backs up this path after the command has written it, instead of the command's standard
+    /// If you also give a command, veritar runs it first. It then backs up this path, not the command's standard
     /// output. If the command created the path, veritar deletes it after the backup.
     #[arg(long, value_name = "PATH")]
     path: Option<PathBuf>,

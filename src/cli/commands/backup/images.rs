@@ -34,7 +34,7 @@ pub(super) struct ImagesArgs {
     replica: Option<String>,
     /// Directory that contains docker/registry/v2
     ///
-    /// If you also set --volume, the archive is packed so that it can be restored to that volume.
+    /// With --volume, veritar still reads this directory, but names the members so that they unpack into that volume.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "replica")]
     directory: Option<PathBuf>,
     /// PersistentVolumeClaim with the images of MSR 3

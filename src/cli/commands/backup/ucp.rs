@@ -51,7 +51,9 @@ pub(super) struct UcpArgs {
     #[arg(long, value_name = "ID")]
     #[arg(hide_short_help = true)]
     id: Option<String>,
-    /// Whether to turn off SELinux labels for UCP's container
+    /// Turn off SELinux labels for UCP's container
+    ///
+    /// `yes` turns the labels off, and `no` leaves them on. `auto` turns them off if the Docker engine uses SELinux.
     #[arg(long, value_name = "WHEN", default_value = "auto")]
     #[arg(hide_short_help = true)]
     selinux: Selinux,

@@ -38,7 +38,8 @@ Examples:
   # Decrypt a backup and extract it with tar
   veritar cat backup.tar.gpg --passphrase-file passphrase | tar -x
 
-Exit codes: 1 also means that MEMBER does not exist or is not a regular file.";
+Exit codes: 1 if the archive is damaged, or if MEMBER is missing or is not a
+regular file. The other codes are those of `veritar verify`.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]

@@ -64,13 +64,13 @@ pub(crate) struct Job {
 enum Cluster {
     /// Print a script that runs an audit on Docker Swarm
     ///
-    /// This command accepts the options of `veritar audit`. Run the script with bash on a manager. The script exits
+    /// This command accepts most options of `veritar audit`. Run the script with bash on a manager. The script exits
     /// with the exit code of the audit, or with 4 if the job cannot run.
     #[command(after_help = SWARM_EXAMPLES)]
     Swarm(JobArgs),
     /// Print a manifest that runs an audit on Kubernetes
     ///
-    /// This command accepts the options of `veritar audit`. The manifest defines an Indexed Job that verifies the
+    /// This command accepts most options of `veritar audit`. The manifest defines an Indexed Job that verifies the
     /// archives, and a second Job that merges their results into a verdict.
     #[command(after_help = KUBERNETES_EXAMPLES)]
     Kubernetes(KubernetesArgs),

@@ -53,7 +53,8 @@ Examples:
   # Save a listing that `veritar diff` and `veritar find` can read
   veritar list backup.tar.gz --format jsonl --hash sha256 > backup.jsonl
 
-Exit codes: 1 also means that a pattern of --only matches no member.";
+Exit codes: 1 if the archive is damaged, or if a pattern of --only matches no
+member. The other codes are those of `veritar verify`.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
@@ -79,7 +80,8 @@ pub(crate) struct List {
     pub(crate) hash: Option<String>,
     /// Also list digests of the archive file
     ///
-    /// They follow the members, and each volume has its own. The algorithms are the same as for --hash.
+    /// These digests are printed after the members. Each volume has its own digests.
+    /// The algorithms are the same as for --hash.
     #[arg(long, value_name = "NAMES", conflicts_with_all = ["layers", "frames"], hide_short_help = true)]
     pub(crate) archive_hash: Option<String>,
     #[command(flatten)]

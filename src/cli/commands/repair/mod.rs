@@ -40,9 +40,9 @@ Examples:
   # Repair an encrypted archive
   veritar repair backup.tar.gpg --to new.tar.gpg --passphrase-file passphrase
 
-Exit codes: 0 the repair is proved or there is no damage; 1 members are
-unproved, damaged or missing; 2 usage error; 3 probably repaired, a limit was
-reached, or a passphrase is missing; 4 input or output error.";
+Exit codes: 0 if the repair is proved or there is no damage. 1 if members are
+unproved, damaged or missing. 2 for a usage error. 3 if the repair is only
+probable, a limit was reached or a passphrase is missing. 4 for an I/O error.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, mut_arg("inside", |inside| inside.hide(true)))]

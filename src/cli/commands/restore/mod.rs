@@ -73,7 +73,7 @@ pub(crate) struct RestoreArgs {
     work_dir: PathBuf,
     /// Run all steps without confirmation
     ///
-    /// veritar refuses this unless the cluster is ready to be restored from its newest backups.
+    /// This works only if the audit finds that the newest backups are ready for a restore.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]

@@ -76,7 +76,7 @@ fn reads_chunks_of_every_format_mode_and_size() {
                 // The literal data packet has 12 bytes before its content.
                 let sizes = [chunk - 12, 0, 1, chunk - 13, chunk - 11, 2 * chunk - 12, 3 * chunk + 5];
                 for size in sizes.into_iter().step_by(by_tier(3, 1)) {
-                    if size > 600_000 && mode > 1 {
+                    if size > by_tier(100_000, 600_000) && mode > 1 {
                         continue;
                     }
                     let plain = noise(size);
@@ -241,13 +241,14 @@ fn encrypt_with_sequoia(content: &[u8], cipher: SymmetricAlgorithm, mode: Option
 fn reads_aead_messages_of_sequoia() {
     let plain = noise(30_000);
     for mode in [AEADAlgorithm::EAX, AEADAlgorithm::OCB, AEADAlgorithm::GCM] {
-        for cipher in [SymmetricAlgorithm::AES128, SymmetricAlgorithm::AES192, SymmetricAlgorithm::AES256] {
+        let ciphers = [SymmetricAlgorithm::AES256, SymmetricAlgorithm::AES192, SymmetricAlgorithm::AES128];
+        for cipher in ciphers.into_iter().take(by_tier(1, 3)) {
             let read = read(&encrypt_with_sequoia(&plain, cipher, Some(mode)), &secret());
             assert_complete(&read, &plain, &format!("{cipher} {mode}"));
             assert_eq!((read.report.integrity, read.detail("packet")), (Integrity::Verified, Some("SEIPD v2")));
         }
     }
-    for size in [0, 1, 4083, 4084, 4085, 262_144, 1_000_000].into_iter().step_by(by_tier(3, 1)) {
+    for size in [0, 1, 4083, 4084, 4085, 262_144, 1_000_000].into_iter().step_by(by_tier(4, 1)) {
         let plain = noise(size);
         let message = encrypt_with_sequoia(&plain, SymmetricAlgorithm::AES128, Some(AEADAlgorithm::OCB));
         assert_complete(&read(&message, &secret()), &plain, &format!("{size} bytes"));
