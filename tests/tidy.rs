@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use veritar_core::code::{ALL, OnError, Severity};
+use veritar_core::code::{ALL, Code, OnError, Severity};
 use veritar_probe::PROBES;
 use veritar_rule::BUILT_IN_FILES;
 
@@ -252,23 +252,28 @@ fn check_page(name: &str, page: &str) {
     assert!(stored == page, "docs/{name} is outdated; run `VERITAR_WRITE_DOCS=1 cargo test --test tidy`");
 }
 
+/// The result of a run that reports `code` as an error.
+fn effect_of_error(code: &Code) -> &'static str {
+    match (code.area(), code.on_error) {
+        ("audit", OnError::Fail) => "the cluster is not ready",
+        ("audit", OnError::Inconclusive) => "the audit is undecided",
+        ("rehearse", OnError::Fail) => "the rehearsal fails",
+        ("rehearse", OnError::Inconclusive) => "the rehearsal is inconclusive",
+        (_, OnError::Fail) => "the archive fails",
+        (_, OnError::Inconclusive) => "the verdict is inconclusive",
+    }
+}
+
 #[test]
 fn findings_page_is_up_to_date() {
-    let mut page = String::from(
-        "# Findings\n\nThis page lists every finding that veritar can report. `veritar explain CODE` shows the same text. \
-         The severity is\nthe default, which rules and `--severity` can change.\n",
-    );
+    let mut page = String::from(include_str!("tidy/findings-introduction.md"));
     for code in ALL {
-        let effect = match code.on_error {
-            OnError::Fail => "the archive fails",
-            OnError::Inconclusive => "the verdict is inconclusive",
-        };
         let severity = match code.severity {
-            Severity::Error => format!("error, so {effect}"),
-            severity => format!("{severity}. If it is raised to an error, {effect}"),
+            Severity::Error => format!("error, so {}", effect_of_error(code)),
+            severity => severity.to_string(),
         };
         let title = code.title;
-        write!(page, "\n## {}\n\n- Finding: {title}\n- Severity: {severity}.\n", code.id).unwrap();
+        write!(page, "\n## {}\n\n- Finding: {title}\n- Severity: {severity}\n", code.id).unwrap();
         write!(page, "- Why: {}\n- Fix: {}\n", code.why, code.fix).unwrap();
     }
     check_page("findings.md", &page);
@@ -276,14 +281,14 @@ fn findings_page_is_up_to_date() {
 
 #[test]
 fn probes_page_is_up_to_date() {
-    let mut page = String::from(
-        "# Probes\n\nA probe checks the content of a member, such as a certificate or a database. To use one, write \
-         `probe = \"NAME\"` in an\n`[[entry]]` of a rule file. [Findings](findings.md) lists the problems that probes report.\n",
-    );
-    let list = |page: &mut String, title: &str, lines: &[(&str, &str)]| {
-        if !lines.is_empty() {
+    let mut page = String::from(include_str!("tidy/probes-introduction.md"));
+    let list = |page: &mut String, title: &str, items: &[(&str, &str)]| {
+        if !items.is_empty() {
             write!(page, "\n{title}:\n\n").unwrap();
-            lines.iter().for_each(|(name, about)| writeln!(page, "- `{name}`: {about}").unwrap());
+        }
+        for (name, about) in items {
+            // Further lines of a description form a nested list.
+            writeln!(page, "- `{name}`: {}", about.replace('\n', "\n  ")).unwrap();
         }
     };
     for kind in PROBES {

@@ -25,13 +25,19 @@ fn name(argument: &Arg) -> String {
     format!("{} {value}", flags.join(", ")).trim().to_owned()
 }
 
+/// Puts a paragraph on one line, and ends it with a full stop. The first paragraph of a help text has none.
+fn sentence(paragraph: &str) -> String {
+    let line = paragraph.split_whitespace().collect::<Vec<&str>>().join(" ");
+    if line.ends_with(['.', ':']) { line } else { format!("{line}.") }
+}
+
 /// A list item with everything that `--help` says about an option.
 fn item(argument: &Arg) -> String {
     let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string).unwrap_or_default();
-    let mut text = help.split_whitespace().collect::<Vec<&str>>().join(" ");
+    let mut sentences: Vec<String> = help.split_terminator("\n\n").map(sentence).collect();
     let mut add = |title: &str, values: Vec<String>| {
         if !values.is_empty() {
-            write!(text, "{} {title}: {}", if text.ends_with('.') { "" } else { "." }, values.join(", ")).unwrap();
+            sentences.push(format!("{title}: {}.", values.join(", ")));
         }
     };
     if argument.get_action().takes_values() {
@@ -48,7 +54,43 @@ fn item(argument: &Arg) -> String {
         }
     }
     add("Environment", argument.get_env().iter().map(|name| format!("`{}`", name.to_string_lossy())).collect());
-    format!("- `{}`: {text}\n", name(argument))
+    format!("- `{}`: {}\n", name(argument), sentences.join(" "))
+}
+
+/// The list item of each common option, by its long name. If commands describe an option differently, only the most
+/// frequent description is common.
+fn common_items(arguments: impl Iterator<Item = Arg>) -> BTreeMap<String, String> {
+    let mut uses: BTreeMap<String, BTreeMap<String, usize>> = BTreeMap::new();
+    for argument in arguments {
+        if let Some(long) = argument.get_long() {
+            *uses.entry(long.to_owned()).or_default().entry(item(&argument)).or_default() += 1;
+        }
+    }
+
+    let mut common = BTreeMap::new();
+    for (long, items) in uses {
+        let (item, count) = items.into_iter().max_by_key(|(_, count)| *count).unwrap();
+        if count >= COMMON {
+            common.insert(long, item);
+        }
+    }
+    common
+}
+
+/// Writes the text that follows the options in `--help`. All examples go into one fenced block.
+fn write_after_help(page: &mut String, after_help: &str) {
+    let after_help = after_help.strip_prefix("Examples:\n").unwrap_or(after_help);
+    let (examples, prose): (Vec<&str>, Vec<&str>) =
+        after_help.split_terminator("\n\n").partition(|paragraph| paragraph.starts_with("  "));
+
+    if !examples.is_empty() {
+        let examples = examples.join("\n\n");
+        let lines: Vec<&str> = examples.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
+        write!(page, "\n```text\n{}\n```\n", lines.join("\n")).unwrap();
+    }
+    for paragraph in prose {
+        write!(page, "\n{paragraph}\n").unwrap();
+    }
 }
 
 #[test]
@@ -59,12 +101,9 @@ fn commands_page_is_up_to_date() {
         let all = command.get_arguments().filter(|argument| !argument.is_hide_set());
         all.filter(|argument| !matches!(argument.get_id().as_str(), "help" | "version")).cloned().collect()
     };
-    let mut uses: BTreeMap<String, usize> = BTreeMap::new();
-    for argument in commands.iter().flat_map(|command| arguments(command)) {
-        *uses.entry(item(&argument)).or_default() += 1;
-    }
+    let common_items = common_items(commands.iter().flat_map(|command| arguments(command)));
     let is_common =
-        |argument: &Arg| !argument.is_positional() && uses.get(&item(argument)).is_some_and(|uses| *uses >= COMMON);
+        |argument: &Arg| argument.get_long().and_then(|long| common_items.get(long)) == Some(&item(argument));
 
     let mut page = String::from(
         "# Commands and options\n\n`veritar COMMAND --help` shows the same text in a terminal.\n\n| command | purpose |\n|---|---|\n",
@@ -83,16 +122,7 @@ fn commands_page_is_up_to_date() {
             write!(page, "\n{}.\n", paragraph.trim_end_matches('.')).unwrap();
         }
         let after_help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-        for paragraph in after_help.split("\n\n").filter(|paragraph| !paragraph.is_empty()) {
-            match paragraph.strip_prefix("Examples:\n") {
-                Some(examples) => {
-                    let lines: Vec<&str> =
-                        examples.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
-                    write!(page, "\n```text\n{}\n```\n", lines.join("\n")).unwrap();
-                }
-                None => write!(page, "\n{paragraph}\n").unwrap(),
-            }
-        }
+        write_after_help(&mut page, &after_help);
         let (common, own): (Vec<Arg>, Vec<Arg>) = arguments(command).into_iter().partition(is_common);
         if !own.is_empty() {
             page.push('\n');
