@@ -81,8 +81,8 @@ impl Code {
         self.id.split_once('/').map_or(self.id, |(area, _)| area)
     }
 
-    /// Whether the user is forbidden to lower the severity of this code's errors. This ensures that damaged or
-    /// unchecked data never passes. The findings of rules and probes can be lowered.
+    /// Whether the user is forbidden to lower the severity of this code's errors. This ensures that an archive
+    /// whose own layers are damaged or unchecked never passes. The findings of rules and probes can be lowered.
     #[must_use]
     pub fn is_fixed(&self) -> bool {
         FIXED_AREAS.contains(&self.area())
@@ -152,12 +152,12 @@ codes! {
         "Get another copy of the archive or the PAR2 files. If there is none, salvage what is readable with `veritar repair ARCHIVE --to FILE`.";
     SOURCE_CHANGED = "source/changed", Error, Inconclusive,
         "directory is in use",
-        "A program is writing to the directory, so its files may be inconsistent with each other. This alone may explain other findings.",
+        "A program is writing to the directory, so its files may be inconsistent with each other. Other findings in the report may only be a result of these writes.",
         "Stop the program and verify the directory again, or verify a backup of it.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Info, Inconclusive,
         "no digest of this archive is recorded",
-        "The receipt, checksum file or signature file does not cover this archive, so nothing was compared.",
-        "If the file should cover this archive, create it again.";
+        "veritar found a receipt, checksum file or signature file, but this archive is not listed in it. The archive was therefore not compared with a recorded digest.",
+        "If that file should list this archive, create the file again.";
     MANGLED_PAGE = "mangled/error-page", Error, Fail,
         "an HTML or XML error page was saved instead of the backup",
         "A proxy, server or object store answered the download with an error, which was saved under the backup's name.",
@@ -169,11 +169,11 @@ codes! {
     MANGLED_LOG = "mangled/log-text", Error, Fail,
         "log text is mixed into the archive",
         "Standard error was redirected into the archive (`2>&1`), or the backup was read from Docker's log driver. The text shifts the headers, so programs cannot find them.",
-        "Run the backup again without `2>&1`, and with `--log-driver none` for Docker. If an archive follows the text, you can recover it by removing the text.";
+        "Run the backup again without `2>&1`. If it runs in Docker, also use `--log-driver none`. If an archive follows the text, you can remove the text to recover the archive.";
     MANGLED_DOCKER_STREAM = "mangled/docker-stream", Error, Fail,
         "file is a raw stream of Docker's attach or logs API",
-        "The data is all there, but tar programs cannot read it because each chunk has an 8-byte frame header. The header consists of a stream number, three zeros and a big-endian length.",
-        "Run the backup again with the docker client. To recover this file, join the content of the frames of stream 1, and drop those of stream 2.";
+        "The data is all there, but Docker has split it into frames, which tar programs cannot read. Each frame starts with an 8-byte header: a stream number, three zeros and a big-endian length.",
+        "Run the backup again with the docker client. To recover this file, keep only the frames of stream 1 (standard output), and remove their headers.";
     MANGLED_NEWLINES = "mangled/newlines", Error, Fail,
         "line feeds were converted to CR LF",
         "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. Each byte 0x0A became two bytes, which shifts headers and corrupts binary members.",
@@ -184,12 +184,12 @@ codes! {
         "Transfer the file again in binary mode.";
     MANGLED_CURL = "mangled/curl-data", Error, Fail,
         "NUL, LF and CR bytes were removed, as `curl --data` does",
-        "`curl --data @FILE` (`-d @FILE`) sends a file as text and removes these bytes. Some versions also remove the rest of the line. The bytes cannot be recovered.",
+        "`curl --data @FILE` (`-d @FILE`) sends a file as text and removes these bytes. Some versions of curl also remove the rest of the line after such a byte. The bytes cannot be recovered.",
         "Upload the original again with `curl --data-binary @FILE` or `curl --upload-file FILE`.";
     MANGLED_ENCODING = "mangled/text-encoding", Error, Fail,
         "bytes were converted to another text encoding",
-        "The `>` operator of Windows PowerShell writes UTF-16, and programs that expect text convert or replace bytes. The result cannot be restored. Redirection is safe in cmd.exe and in PowerShell 7.4 or later.",
-        "Run the backup again, and let the program write the file itself (`--output FILE`). If the message gives a command that undoes the conversion, run it on a copy.";
+        "A program treated the backup as text, and converted or replaced bytes. The file cannot be restored in this form. A common cause is `>` in Windows PowerShell, which writes UTF-16. `>` is safe in cmd.exe and in PowerShell 7.4 or later.",
+        "Run the backup again, and let the program write the file itself (`--output FILE`). If the message gives a command that undoes the conversion, run that command on a copy of the file.";
     MANGLED_SWAPPED = "mangled/swapped-bytes", Error, Inconclusive,
         "each pair of bytes is swapped",
         "Some old tape drives, and machines with a different byte order, swap bytes. The archive cannot be restored in this form.",
@@ -208,12 +208,12 @@ codes! {
         "Run `git lfs pull`, then verify the file again.";
     MANGLED_ZEROS = "mangled/zeros", Error, Fail,
         "zeros where data is expected",
-        "The file has its full size, but part of its data was never written or was lost. Typical causes are a full disk, a crash, a sparse copy and a failing disk. The system log may show which it was.",
+        "The file has its full size, but part of its data was never written or was lost. Typical causes are a full disk, a crash, a sparse copy and a failing disk. The system log may show the cause.",
         "Get another copy, and check the disk. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_OPENSSL = "mangled/openssl-enc", Error, Inconclusive,
         "file was written by `openssl enc`",
-        "veritar cannot read this format, because it records neither the cipher nor the key derivation, and has no integrity check. MOSK writes two such files. Decrypt its key with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.dek -out key`, which asks for the passphrase, and then its backup with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.encrypted -pass file:key`.",
-        "Decrypt the file with your usual `openssl enc -d` command, and pipe the result to `veritar verify -`.";
+        "veritar cannot decrypt such a file, because the file does not say which cipher and key derivation were used. The format also has no integrity check.",
+        "Decrypt the file with your usual `openssl enc -d` command, and pipe the result to `veritar verify -`. A backup of MOSK (Mirantis OpenStack for Kubernetes) has two such files. First decrypt the key file with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.dek -out key`, which asks for the passphrase. Then decrypt the backup with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.encrypted -pass file:key`.";
     WRAPPER_UNSUPPORTED = "wrapper/unsupported", Error, Inconclusive,
         "compression or encryption format is not supported",
         "veritar recognises the format but cannot read it, so the content was not checked.",
@@ -240,16 +240,16 @@ codes! {
         "If the outer archive is a backup itself, also verify it without `--inside`.";
     NESTED_MISSING = "nested/member-missing", Error, Fail,
         "archive given with `--inside` was not found",
-        "No archive has this name, so none was verified. If the outer archive is damaged, the member may come after the damage.",
+        "The outer archive has no file with this name, so no inner archive was verified. If the outer archive is damaged, the member may come after the damage.",
         "Look up the member's name with `veritar list`.";
     NESTED_TWICE = "nested/member-twice", Error, Fail,
         "member given with `--inside` is replaced by a later member",
-        "veritar read the first member, but a restore keeps the last one. That member may have a different name and reach the same path through a link.",
-        "Extract the archive into an empty directory, and verify the file there. Then find out why it was stored more than once.";
+        "Several members are extracted to the same path. veritar read the first one, but a restore keeps the last one. The later member can have a different name, and still overwrite the first through a link.",
+        "Extract the archive into an empty directory, and verify the file there. Then find out why the file was stored more than once.";
     NESTED_INCOMPLETE = "nested/incomplete", Error, Fail,
         "inner archive is incomplete",
         "The inner archive is intact, but lacks members that it should contain. Data would be missing after a restore.",
-        "Run the backup again. To see what is missing, compare the output of `veritar list --inside MEMBER` with that of a good backup.";
+        "Run the backup again. To see what is missing, run `veritar list --inside MEMBER` on this backup and on a good one, and compare the results.";
 
     // --- gzip ---
     GZIP_TRUNCATED = "gzip/truncated", Error, Fail,
@@ -274,12 +274,12 @@ codes! {
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_MEMBERS = "gzip/members", Info, Fail,
         "several gzip members",
-        "Appending to a .gz file creates several members, and so do some parallel compressors. A few programs stop after the first member.",
+        "The file consists of several compressed streams, which gzip calls members. Appending to a .gz file has this effect, and so do some parallel compressors. A few programs stop after the first stream.",
         "No action is needed unless the file should contain only one backup.";
     GZIP_TRAILING = "gzip/trailing-data", Error, Fail,
         "trailing data after the last gzip member",
         "Something was appended to the file, or a transfer wrote too much. Programs disagree on whether such a file is valid.",
-        "Keep the file unchanged, and find out what wrote the data, which may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
+        "Keep the file unchanged, and find out what wrote the extra data. It may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
     GZIP_PADDING = "gzip/padding", Info, Fail,
         "zero padding after the last gzip member",
         "Tapes and block devices pad data to their block size. gzip ignores the padding.",
@@ -305,15 +305,15 @@ codes! {
     COMPRESSED_TRAILING = "compressed/trailing-data", Error, Fail,
         "trailing data after the compressed data",
         "Something was appended to the file, or a transfer wrote too much. Some programs ignore the extra data, and others reject the file.",
-        "Keep the file unchanged, and find out what wrote the data, which may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
+        "Keep the file unchanged, and find out what wrote the extra data. It may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
     COMPRESSED_ZEROS = "compressed/zeros", Warning, Fail,
         "long run of zeros between or after compressed streams",
-        "Decompressors skip zeros as padding, but these zeros do not pad the file to a record boundary. A crash or a full disk may have left them in place of a stream.",
+        "A crash or a full disk may have left these zeros in place of compressed data. Decompressors skip them as padding. However, real padding would end at the boundary of a tape record, and these zeros do not.",
         "Compare the file with another copy, or check that the content is complete.";
     COMPRESSED_PADDING = "compressed/padding", Info, Fail,
         "zero padding after the compressed data",
-        "Tapes and block devices pad data to their block size, and xz allows padding. The finding is a warning if the format's own program decompresses everything but then exits with an error.",
-        "No action is needed unless a script relies on the decompressor's exit code. In that case, make a copy without the zeros with `head -c OFFSET ARCHIVE > FILE`.";
+        "Tapes and block devices pad data to their block size, and xz allows padding. Some decompressors, such as lz4, write all data but then exit with an error because of the zeros. For their formats, the finding is a warning.",
+        "No action is needed unless a script relies on the decompressor's exit code. In that case, cut off the zeros: `head -c OFFSET ARCHIVE > FILE`.";
     COMPRESSED_MEMBERS = "compressed/members", Info, Fail,
         "several compressed streams",
         "Appending to a compressed file creates several streams, and so do most parallel compressors. A few programs stop after the first stream.",
@@ -325,7 +325,7 @@ codes! {
     COMPRESSED_NO_CHECK = "compressed/no-check", Warning, Fail,
         "compressed data has no checksum",
         "A changed byte can decompress to wrong data without an error. In some formats, truncation also goes unnoticed.",
-        "Compress with a checksum (`zstd --check`, `xz --check=crc64`, or `lz4` without `-l`), or keep a digest of the file elsewhere. `compress` has no checksum.";
+        "Compress with a checksum (`zstd --check`, `xz --check=crc64`, or `lz4` without `-l`), or keep a digest of the file elsewhere. The old program `compress` cannot write a checksum.";
     COMPRESSED_CHECK_UNKNOWN = "compressed/unknown-check", Error, Inconclusive,
         "unknown checksum type",
         "Everything was decompressed, but the checksum could not be verified.",
@@ -338,7 +338,7 @@ codes! {
         "Give the passphrase with `--passphrase-file`, `--passphrase-fd` or `--passphrase-command`, or run veritar in a terminal to be asked for it.";
     OPENPGP_PASSPHRASE_WRONG = "openpgp/passphrase-wrong", Error, Inconclusive,
         "wrong passphrase",
-        "The content was not checked, and this passphrase cannot restore the backup. A passphrase file must have the original encoding (UTF-8, if it was typed in a terminal), no extra spaces or quotes, and at most one newline.",
+        "The content was not checked, and this passphrase cannot restore the backup. Extra spaces, quotes or newlines in a passphrase file can cause this. So can a different text encoding; a passphrase that was typed in a terminal is in UTF-8.",
         "Use the passphrase that was current when the backup ran. To try several, repeat `--passphrase-file`.";
     OPENPGP_KEY_MISSING = "openpgp/key-missing", Error, Inconclusive,
         "archive is encrypted to a key that was not given",
@@ -346,7 +346,7 @@ codes! {
         "Give the secret key of one of the listed recipients with `--secret-key`.";
     OPENPGP_TRUNCATED = "openpgp/truncated", Error, Fail,
         "OpenPGP message is truncated",
-        "The data that was decrypted cannot be trusted, because the integrity check is in the missing end of the file.",
+        "The end of the file is missing, and with it the integrity check. The data that was decrypted therefore cannot be trusted.",
         "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_INTEGRITY = "openpgp/integrity", Error, Fail,
         "OpenPGP integrity check failed",
@@ -355,7 +355,7 @@ codes! {
     OPENPGP_NO_INTEGRITY = "openpgp/no-integrity", Error, Inconclusive,
         "encrypted message has no integrity protection",
         "Anyone who can write to the storage can change the content without knowing the passphrase. gpg 2.0 (RHEL and CentOS 7) writes such messages by default.",
-        "Use `--allow-unauthenticated`, which detects damage but not forgery. Then decrypt the file with `gpg --ignore-mdc-error`, and encrypt it again with a current gpg.";
+        "Verify the file with `--allow-unauthenticated`. veritar then detects damage, but not forgery. To add the protection, decrypt the file with `gpg --ignore-mdc-error`, and encrypt it again with a current gpg.";
     OPENPGP_MALFORMED = "openpgp/malformed", Error, Fail,
         "malformed OpenPGP message",
         "No program writes this sequence of packets, so the file is damaged or was assembled by hand.",
@@ -371,7 +371,7 @@ codes! {
     OPENPGP_NO_MESSAGE = "openpgp/no-message", Error, Fail,
         "OpenPGP file contains no encrypted or signed data",
         "A key, a detached signature or a clear-signed text was stored instead of the backup.",
-        "Find the backup that this file belongs to. For a signature, it is the file with the same name without `.sig` or `.asc`.";
+        "Find the backup that this file belongs to. If this file is a signature, remove `.sig` or `.asc` from its name to get the name of the backup.";
     OPENPGP_SHORT_PARTIAL = "openpgp/short-partial", Info, Fail,
         "first partial chunk is shorter than 512 bytes",
         "Go programs wrote such messages before March 2020. gpg reads them, but some libraries reject them.",
@@ -382,7 +382,7 @@ codes! {
         "Use a long random passphrase, or encrypt the backup again with gpg's defaults.";
     OPENPGP_TEXT_MODE = "openpgp/text-mode", Info, Fail,
         "message is marked as text",
-        "When gpg decrypts such a message, it removes carriage returns and still exits with 0. The product's own restore keeps them.",
+        "When gpg decrypts such a message, it removes carriage returns and still exits with 0. This corrupts the archive. The restore command of the product that wrote the backup keeps the carriage returns.",
         "Restore with the product itself, or decrypt with a program that keeps all bytes.";
     OPENPGP_SIGNATURE = "openpgp/signature", Info, Fail,
         "message is signed, but the signature was not checked",
@@ -398,7 +398,7 @@ codes! {
         "Get another copy. If all copies are the same, find out who has write access to the storage.";
     OPENPGP_SIGNATURE_DOUBTFUL = "openpgp/signature-doubtful", Error, Fail,
         "signature matches, but cannot be trusted",
-        "The key was expired or revoked at the time of signing, the algorithm allows forgery, or it is a text signature that does not protect line endings.",
+        "The key may have been expired or revoked at the time of signing, or the algorithm may allow forgery. The signature may also have been made in text mode, which does not protect line endings.",
         "Contact the signer. If your copy of the certificate is old, get the current one.";
     OPENPGP_SIGNATURE_UNKNOWN = "openpgp/signature-unknown", Warning, Fail,
         "signed by an unknown certificate",
@@ -415,11 +415,11 @@ codes! {
     OPENPGP_NOT_ENCRYPTED = "openpgp/not-encrypted", Error, Fail,
         "archive should be encrypted, but is not",
         "The file name indicates encryption, and a passphrase or secret key was given. An attacker who does not know the passphrase may have replaced the backup with an unencrypted one.",
-        "Do not trust this copy until you know who wrote it. If it is only signed, use `--certificate`. If it was never encrypted, verify it without a passphrase or secret key.";
+        "Do not trust this copy until you know who wrote it. If the backup is meant to be signed but not encrypted, check the signature with `--certificate`. If it is meant to be neither, verify it without a passphrase or secret key.";
     OPENPGP_ARMOR_CHECKSUM = "openpgp/armor-checksum", Error, Fail,
         "ASCII armor checksum mismatch",
         "The text was changed in transit. gpg exits with an error and may write nothing, so a restore can fail even if the content is intact.",
-        "Get another copy. If there is none, write one with a new checksum with `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy. If there is none, `veritar repair ARCHIVE --to FILE` writes a copy that has a correct checksum.";
     OPENPGP_ARMOR_NO_CHECKSUM = "openpgp/armor-no-checksum", Info, Fail,
         "ASCII armor has no checksum",
         "The standard allows this. gpg 2.2 writes all of the content, but may still exit with an error.",
@@ -446,14 +446,14 @@ codes! {
     TAR_NEXT_VOLUME = "tar/next-volume", Error, Inconclusive,
         "archive continues in another volume",
         "`tar --multi-volume` wrote several files, and a restore needs all of them. The other volumes were not checked.",
-        "Check all volumes together with `veritar list FIRST NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`, and keep all of them.";
+        "Keep all volumes. Check them together with `veritar list FIRST --volumes NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`.";
     TAR_HEADER = "tar/header", Error, Fail,
         "invalid member header",
         "The header was changed, or bytes before it were added or removed. Its checksum does not match, so the start of the next member is unknown.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     TAR_END_MISSING = "tar/end-marker-missing", Warning, Fail,
         "no end-of-archive marker",
-        "The archive may be truncated exactly between two members, which tar programs do not report. One cause is a file of 8 GiB or more, which stops programs that write ustar. `--format=posix` avoids that.",
+        "The archive may be truncated exactly between two members, which tar programs do not report. For example, a program that writes the ustar format stops when it reaches a file of 8 GiB or more. `tar --format=posix` has no such limit.",
         "Check that the archive has all the files you expect. If in doubt, run the backup again and read its error output.";
     TAR_END_SHORT = "tar/end-marker-short", Warning, Fail,
         "end-of-archive marker has one zero block instead of two",
@@ -482,10 +482,10 @@ codes! {
     TAR_ZEROS_AT_END = "tar/zeros-at-end", Error, Inconclusive,
         "many zeros after the end-of-archive marker",
         "After a crash or on a full disk, a file can have its full size but contain zeros in place of its last members. The zeros look like the end of the archive. A copy of a tape or disk can also end in zeros.",
-        "Check the members with `veritar list`, and get another copy if any are missing. Otherwise, verify the archive without the zeros with `head -c OFFSET FILE | veritar verify -`.";
+        "Check the members with `veritar list`, and get another copy if any are missing. If none are missing, cut off the zeros and verify the rest: `head -c OFFSET FILE | veritar verify -`.";
     TAR_PARTIAL_BLOCK = "tar/partial-block", Warning, Fail,
-        "size after the end-of-archive marker is not a multiple of 512",
-        "tar programs write only full blocks, so bytes were lost or added later, possibly inside a member too. Other programs do not notice this.",
+        "data after the end-of-archive marker does not end at a 512-byte boundary",
+        "tar programs write only full blocks of 512 bytes, so bytes were lost or added later. The content of a member may also be affected, and tar programs would not notice.",
         "Copy the file again in binary mode, and compare its size and checksum with those of the original.";
     TAR_PADDING = "tar/padding", Warning, Fail,
         "padding after a member is not zero",
@@ -510,7 +510,7 @@ codes! {
     TAR_PAX_SIZE = "tar/pax-size", Warning, Fail,
         "pax header and member header give different sizes",
         "A program that uses the wrong size reads file content as headers. This can be used to hide one archive in another.",
-        "Create the archive again with a different program, unless yours is known to do this for members over 8 GiB.";
+        "Create the archive again with a different program. No action is needed if your tar program is known to write two different sizes for members over 8 GiB.";
     TAR_EXTENSION_REPEATED = "tar/extension-repeated", Error, Fail,
         "conflicting extension headers before one member",
         "Programs disagree on which header applies.",
@@ -536,13 +536,13 @@ codes! {
         "Old HP-UX and Sun programs did this. tar programs accept both kinds of checksum.",
         "No action is needed.";
     TAR_UNKNOWN_TYPE = "tar/unknown-type", Error, Fail,
-        "unknown typeflag",
+        "unknown member type (typeflag)",
         "GNU tar, bsdtar and Python extract the member as a regular file. Other programs skip it or stop.",
         "Find out which program wrote the archive.";
     TAR_UNSUPPORTED_TYPE = "tar/unsupported-type", Error, Inconclusive,
         "member continues a file from another volume",
         "This file is one part of a multi-volume archive, and cannot be restored on its own.",
-        "Check all volumes together with `veritar list FIRST NEXT…`.";
+        "Check all volumes together with `veritar list FIRST --volumes NEXT…`.";
     TAR_LINK_WITH_SIZE = "tar/link-with-size", Error, Fail,
         "link, device or pipe with a size",
         "Programs disagree on whether content follows the header, and therefore on where the next member begins.",
@@ -564,8 +564,8 @@ codes! {
         "Programs skip the member, stop, or invent a name for it.",
         "Create the archive again with a different program.";
     TAR_PREFIX = "tar/prefix", Warning, Fail,
-        "ustar prefix field is set without the ustar magic",
-        "Some programs use the prefix field and others ignore it, so the restored name depends on the program.",
+        "header has a path prefix, but is not marked as ustar",
+        "Only the ustar format has a field for a path prefix. Some programs use the prefix anyway and others ignore it, so the restored name depends on the program.",
         "Create the archive again with a different program.";
     TAR_LONG_PATH = "tar/long-path", Error, Fail,
         "path is too long for most systems",
@@ -580,9 +580,9 @@ codes! {
         "The map says where in the file the stored bytes belong. If it is wrong, programs stop or restore the bytes at the wrong offsets.",
         "Get another copy, or run the backup again without `--sparse`.";
     TAR_TWO_READINGS = "tar/two-readings", Error, Fail,
-        "programs restore different members or content",
+        "tar programs disagree about the members or their content",
         "A restore may produce something other than what was verified. This can be used to hide members from one program and show them to another.",
-        "Do not restore this archive. Find out which program wrote it, and create it again with a different one.";
+        "Do not restore this archive. Find out which program wrote it, and create the archive again with a different program.";
     TAR_CHARSET = "tar/charset", Warning, Fail,
         "name in a pax header is not UTF-8",
         "The standard requires UTF-8. Some programs reject the member, and others restore it under a different name.",
@@ -592,7 +592,7 @@ codes! {
         "The label was written by `tar --label`. It is not a file.",
         "No action is needed.";
     TAR_VENDOR_TYPE = "tar/vendor-type", Info, Fail,
-        "vendor-specific typeflag",
+        "vendor-specific member type (typeflag)",
         "Programs of other vendors do not understand this member. They skip it, or extract its content as a regular file.",
         "If you need this member, restore the archive on the vendor's system.";
     TAR_INCREMENTAL = "tar/incremental", Warning, Fail,
@@ -601,7 +601,7 @@ codes! {
         "Verify and keep all archives back to the last full backup.";
     TAR_ACCESS_TIMES = "tar/access-times", Info, Fail,
         "members have an access time instead of a path prefix",
-        "GNU tar writes incremental backups this way. Python mistakes the time for a directory name, and BusyBox stops at the first directory.",
+        "In incremental backups, GNU tar stores a time in the header field that other programs read as a path prefix. Python mistakes the time for a directory name, and BusyBox stops at the first directory.",
         "Extract the archive with GNU tar or bsdtar.";
     TAR_RECOVERED = "tar/recovered", Warning, Fail,
         "members were recovered after damage",
@@ -609,26 +609,26 @@ codes! {
         "Extract what you need, but do not rely on this archive as a backup.";
     TAR_PARTIAL = "tar/partial", Error, Fail,
         "member before the damage may be incomplete",
-        "No header follows the member's content, so bytes were lost or added before that point.",
+        "The next header is not where this member should end. Bytes were lost or added, possibly inside this member.",
         "Compare the member's digest with that of another copy of the file.";
     SALVAGE_UNPROVED = "salvage/unproved", Error, Inconclusive,
         "archive was salvaged from a damaged one",
         "`veritar repair` wrote this archive from the data that it could recover. Its new checksums are valid, but members may be wrong or missing.",
-        "Check each file that the `.members.txt` file does not list as proved, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
+        "The `.members.txt` file next to the archive says which members are proved. Check all other members, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
     TAR_NO_MEMBERS = "tar/no-members", Error, Fail,
         "archive is empty",
         "The file is a valid tar archive, but contains only an end-of-archive marker. It restores nothing.",
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled.",
+        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled. For an archive of an unknown product, the finding is an error, even with `--allow-unknown`. With `--rules none`, it remains a warning.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
     CPIO_TRUNCATED = "cpio/truncated", Error, Fail,
         "cpio archive is truncated",
         "The archive ends before its end marker (TRAILER!!!), so all members after this point are missing.",
-        "Copy the file again from its source. If it is one of several volumes, check them together with `veritar list FIRST NEXT…`.";
+        "Copy the file again from its source. If it is one of several volumes, check them together with `veritar list FIRST --volumes NEXT…`.";
     CPIO_HEADER = "cpio/header", Error, Fail,
         "invalid cpio header",
         "The header was changed, or bytes before it were added or removed. The start of the next member is unknown.",
@@ -647,7 +647,7 @@ codes! {
         "Extract what you need, but do not rely on this archive as a backup.";
     CPIO_VARIANT = "cpio/variant", Info, Fail,
         "variant of cpio",
-        "Most changed bytes go unnoticed in cpio. No variant has header checksums, and only the crc variant has a checksum of the content, which is weak.",
+        "The message says which variant of the cpio format the archive uses. Most changed bytes go unnoticed in all variants. None has a checksum for headers, and only the variant `crc` has a weak checksum for content.",
         "Keep a digest of the archive, or compress it with a checksum.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
@@ -655,11 +655,11 @@ codes! {
         "No action is needed for an initramfs. Otherwise, split the file at the reported offset to extract each part.";
     CPIO_ZEROS = "cpio/zeros", Warning, Fail,
         "long run of zeros between or after cpio archives",
-        "Programs skip zeros as padding, but these zeros do not pad the file to a record boundary. A crash or a full disk may have left them in place of an archive.",
+        "A crash or a full disk may have left these zeros in place of an archive. Programs skip them as padding. However, real padding would end at the boundary of a tape record, and these zeros do not.",
         "Compare the file with another copy, or check that no members are missing.";
     CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
         "trailing data after a cpio archive",
-        "Old programs fill the last record with leftover data. 32 KiB or more is an error, because it may be another archive that was not checked.",
+        "Old programs fill the last record with leftover data. Trailing data of 32 KiB or more may instead be another archive that was not checked. The finding is then an error.",
         "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
 
     // --- volumes ---
@@ -683,7 +683,7 @@ codes! {
         "Do not extract the archive as root. Create it again with relative paths.";
     ENTRY_DUPLICATE = "entry/duplicate", Warning, Fail,
         "duplicate member",
-        "Extraction keeps the last member with this name, but programs that stop at the first match read the first.",
+        "Several members have the same name. Extracting the archive keeps the last one, but a program that searches for the name may read the first one.",
         "Find out which of the members you need, or run the backup again.";
     ENTRY_WRITTEN_OUTSIDE = "entry/written-outside", Error, Fail,
         "member is written through a link to a path outside the extraction directory",
@@ -692,14 +692,14 @@ codes! {
     ENTRY_THROUGH_LINK = "entry/through-link", Warning, Fail,
         "member is written through a symbolic link",
         "The result depends on the program. Some follow the link, some replace it with a directory, and some refuse to extract the member.",
-        "Check that the link leads to where the file belongs. After a restore, check that the link still exists.";
+        "Check that the link points to the place where the file should be restored. After a restore, check that the link still exists.";
     ENTRY_LINK_OUTSIDE = "entry/link-outside", Warning, Fail,
         "symbolic link points out of the extraction directory",
         "The link's target is not in the archive. A second archive that is extracted into the same directory could write through the link.",
         "No action is needed if you restore to the original location. Otherwise, extract into an empty directory, and extract no other archive there.";
     ENTRY_LINK_LOOP = "entry/link-loop", Warning, Fail,
         "symbolic links form a loop or a chain that is too long",
-        "Nothing can be opened or written through these links, and programs that check paths may give up and treat them as safe. It is an error if a member is written through them, because its destination is unknown.",
+        "Nothing can be opened through these links. A program that checks paths may give up on the links and treat them as safe. If a member's path leads through them, veritar cannot tell where the member would be written. The finding is then an error.",
         "Find out how the links were created.";
     ENTRY_HARDLINK = "entry/hardlink-target", Error, Fail,
         "hard link to a missing file",
@@ -711,7 +711,7 @@ codes! {
         "Find out which of the members you need, or run the backup again.";
     ENTRY_COLLISION = "entry/collision", Warning, Fail,
         "paths differ only in case, Unicode form, or trailing dots and spaces",
-        "On macOS and Windows, these paths are the same. The later member overwrites the earlier one, or is written through it if the earlier one is a link.",
+        "On macOS and Windows, these paths are the same. The later member overwrites the earlier one. If the earlier one is a link, the later member is written to the link's target.",
         "Restore on a system that distinguishes these paths, such as Linux, and count the files afterwards.";
     ENTRY_RESERVED_NAME = "entry/reserved-name", Info, Fail,
         "name is reserved on Windows",
@@ -719,7 +719,7 @@ codes! {
         "No action is needed unless you restore on Windows.";
     ENTRY_SPECIAL = "entry/special-file", Warning, Fail,
         "archive contains device files",
-        "A restore as root creates the devices, and any user who can open a block device can read and write its disk. Pipes and overlay whiteouts (device 0/0) are only reported as information.",
+        "A restore as root creates the devices, and any user who can open a block device can read and write its disk. Pipes cause only a note. So do whiteouts (device 0/0), which mark deleted files in an overlay file system.",
         "No action is needed for a full system backup. Otherwise, find out where the device files come from.";
     ENTRY_SET_ID = "entry/set-id", Warning, Fail,
         "setuid or setgid files",
@@ -731,18 +731,18 @@ codes! {
         "Restrict the permissions after the restore, and find out who changed them.";
     ENTRY_ODD_NAME = "entry/odd-name", Warning, Fail,
         "misleading name",
-        "Control characters, line feeds, escape sequences and bidirectional marks can make a terminal show a different name, or make a script read one name as two. Names that start with `-` or `~` are only reported as information.",
+        "The name contains a control character, a line feed, an escape sequence or a bidirectional mark. A terminal may show a different name, and a script may read one name as two. A name that starts with `-` or `~` causes only a note.",
         "Inspect the names with `veritar list`, which escapes them. In commands, put `./` before a name that starts with `-` or `~`.";
     ENTRY_TIME = "entry/time", Warning, Fail,
         "modification time in the future",
-        "A clock was wrong when the file was written, or is wrong now. Programs that copy only newer files will never replace this one. Times before 1970, which some file systems cannot store, are only reported as information.",
+        "A clock was wrong when the file was written, or is wrong now. Programs that copy only newer files will never replace this one. veritar also reports times before 1970, because some file systems cannot store them. These cause only a note.",
         "Check the clocks of this machine and of the one that was backed up.";
 
     // --- rules ---
     RULES_NONE = "rules/none-fit", Error, Inconclusive,
         "no rules match this archive",
         "Without rules that say what the archive must contain, veritar cannot tell whether files are missing.",
-        "To accept intact archives that no rules match, use `--allow-unknown`. To check for missing files, write rules with `veritar rules init`, or choose a set from `veritar rules list` with `--rules ID`.";
+        "To accept intact archives that no rules match, use `--allow-unknown`. To check for missing files, write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
     CONTENT_NO_BACKUP = "content/no-backup", Error, Fail,
         "member is named like a backup but does not contain one",
         "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",
@@ -752,8 +752,8 @@ codes! {
         "The member may be a backup, but it is encrypted with a different passphrase or key, or veritar does not read its format.",
         "Give the passphrase or key, or extract the member and test it with a program for its format.";
     RULES_CONTENT = "rules/content", Info, Fail,
-        "content is complete, although no rules describe it",
-        "veritar recognises databases and dumps in any archive by their first bytes, and checks them. Without rules, it cannot tell whether others are missing.",
+        "the databases and dumps that were found are complete, but no rules describe the archive",
+        "veritar recognises databases and dumps in any archive by their first bytes, and checks them. Without rules, veritar cannot tell whether other files are missing.",
         "No action is needed. To require specific members, use `--rules ID` or write your own rules.";
     RULES_SEVERAL = "rules/several-fit", Info, Fail,
         "several rule sets match, and the most specific was used",
@@ -761,11 +761,11 @@ codes! {
         "To choose the rule set yourself, use `--rules ID`.";
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
         "the rules of a second product find errors in the same members",
-        "The archive must pass the rules of every product that is recognised in it. Otherwise, adding a member could select less strict rules.",
+        "The archive must pass the rules of every product that is recognised in it. Without this requirement, someone could add a member to make veritar select less strict rules.",
         "Review the errors of that rule set. If the archive is a backup of only one product, choose its rule set with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
         "another directory in the archive is not a usable backup",
-        "The verdict applies to the directory that the product uses. This other directory, next to it or below it, could not replace it.",
+        "The archive has a second copy of the product's directory, such as `swarm.old`. That copy could not be used for a restore. The verdict applies only to the directory that the product uses.",
         "Restore only the directory that the product uses. If you need the other one, archive and verify it separately.";
     RULES_IDLE = "rules/nothing-applied", Error, Inconclusive,
         "no rule of the rule set matched anything",
@@ -782,7 +782,7 @@ codes! {
     RULES_MISPLACED = "rules/misplaced", Error, Fail,
         "backup is in a subdirectory of the archive",
         "The product expects the backup at the top level of the archive, and will not find it.",
-        "Archive the content of the directory instead of the directory itself, with `tar -C DIRECTORY -cf FILE .`.";
+        "Archive the content of the directory instead of the directory itself: `tar -C DIRECTORY -cf FILE .`.";
     RULE_TOO_MANY = "rule/too-many", Error, Fail,
         "more members than the rule allows",
         "The archive contains something unexpected, or two backups.",
@@ -816,13 +816,13 @@ codes! {
         "This is not a failure, but the rule checked nothing.",
         "No action is needed unless you expect the archive to contain such a member.";
     RULE_CAPTURE_CONFLICT = "rule/capture-conflict", Error, Fail,
-        "members disagree about a value that must be unique",
+        "members disagree about a value that must be the same in all of them",
         "The archive contains two different values, such as two versions or cluster IDs. Two backups were mixed, or one was edited by hand.",
         "Find out where each of the reported members comes from, then run the backup again.";
     // --- content of members ---
     PROBE_HARD_LINK = "probe/hard-link", Error, Inconclusive,
         "content of a hard link was not checked under this name",
-        "A hard link shares the content of its target, and that content was only checked against the rules for the target.",
+        "A hard link has no content of its own. veritar checked the content under the name of the link's target, but different rules may apply to that name.",
         "Create the backup with `tar --hard-dereference`, which stores the content under each name. If the links are expected, use `--severity probe/hard-link=warning`.";
     PROBE_TOO_LARGE = "probe/too-large", Error, Inconclusive,
         "member is too large to check its content",
@@ -838,15 +838,15 @@ codes! {
         "Run the backup again with Docker stopped, and check whether the disk was full.";
     RAFT_LOG_TORN = "raft/log-torn", Warning, Fail,
         "last record of the Raft log is incomplete",
-        "The machine stopped during a write, or the file was copied during one. Docker drops this record when it starts, so the backup can be restored without the last change.",
+        "The machine stopped during a write, or the file was copied during one. Docker drops this record when it starts, so the backup can be restored, but the last change is lost.",
         "Stop Docker before the next backup.";
     RAFT_LOG_SHORT = "raft/log-short", Warning, Fail,
         "last Raft log file has no preallocated space",
-        "Docker preallocates this file. It only shortens it to repair an incomplete record after a crash, and then leaves a copy named `.wal.broken`. Without that copy, the file may have been truncated right after a record, and the last changes may be missing.",
+        "Docker reserves free space at the end of this file. That space is missing, so the file may be truncated and lack the last changes. Docker itself shortens the file when it repairs the log after a crash, and leaves a `.wal.broken` copy. If the backup has that copy, the finding is only a note.",
         "Compare the size with that of the file on the manager, or search the manager's log for `repaired`. If Docker repaired the file, no action is needed.";
     RAFT_LOG_MISSING = "raft/log-missing", Error, Fail,
         "Raft log file is missing",
-        "Docker reads the log files in numerical order, and refuses to start if there is a gap between them or after the snapshot. If only the last file is missing, Docker starts, but the latest changes are lost.",
+        "Docker reads the snapshot, and then the log files in numerical order. It refuses to start if there is a gap in that sequence. If only the last file is missing, Docker starts, but the latest changes are lost.",
         "Look for the file on the manager, and run the backup again.";
     RAFT_LOG_MIXED = "raft/log-mixed", Error, Fail,
         "Raft log files do not belong together",
@@ -854,11 +854,11 @@ codes! {
         "Run the backup again with Docker stopped. Never mix files from different managers or days.";
     RAFT_STRAY_BYTES = "raft/stray-bytes", Warning, Fail,
         "unexpected data in the unused part of a Raft log file",
-        "Docker writes only zeros there, and ignores other data. No lost log entry was found in the data, but something else wrote to the file. Possible causes are a copy made while Docker was running, a failing disk, or an editor.",
+        "Docker writes only zeros there, and ignores other data. The data does not look like a lost log entry, but it shows that the file was changed. Possible causes are a copy made while Docker was running, a failing disk, or an editor.",
         "Find out what changed the file, then run the backup again.";
     RAFT_ENTRIES_MISSING = "raft/entries-missing", Error, Fail,
         "committed Raft log entries are missing",
-        "The end of the log is missing, because its commit index is higher than its last entry. Docker will refuse to start.",
+        "The log says that more entries were committed than it contains, so its end is missing. Docker will refuse to start.",
         "Run the backup again with Docker stopped.";
     RAFT_WRONG_NAME = "raft/wrong-name", Error, Fail,
         "Raft file has the wrong name",
@@ -866,7 +866,7 @@ codes! {
         "Rename the file as the message says, and find out who changed its name.";
     RAFT_SNAPSHOT_DAMAGED = "raft/snapshot-damaged", Warning, Fail,
         "Raft snapshot is damaged",
-        "Docker sets this snapshot aside, and starts from the previous one or from the start of the log. If the log does not reach back that far, nothing can be restored, and another finding reports this.",
+        "Docker sets this snapshot aside, and starts from the previous one or from the start of the log. This works only if the log reaches back that far. If it does not, veritar reports a separate error.",
         "Check the disk that the backup was taken from, and run the backup again.";
     RAFT_SNAPSHOT_BROKEN = "raft/snapshot-broken", Warning, Fail,
         "Docker has set a damaged snapshot aside",
@@ -878,7 +878,7 @@ codes! {
         "Look for the directory `snap-v3-encrypted` on the manager, and run the backup again.";
     RAFT_SNAPSHOT_UNKNOWN = "raft/snapshot-unknown", Error, Fail,
         "Raft log does not continue from the newest snapshot",
-        "Docker records every snapshot in the log first, but this one is not recorded. The snapshot and the log come from different times or nodes, as can happen when they are copied while Docker runs. Docker will refuse to start.",
+        "Docker records every snapshot in the log first, but this one is not recorded. The snapshot and the log therefore come from different times or nodes. This can happen if they are copied while Docker runs. Docker will refuse to start.",
         "Run the backup again with Docker stopped.";
     RAFT_NOT_AUTHENTIC = "raft/not-authentic", Error, Fail,
         "Raft data cannot be decrypted with the node's key",
@@ -895,10 +895,10 @@ codes! {
     SWARM_KEY_IN_CLEAR = "swarm/key-in-clear", Info, Fail,
         "Raft key is not encrypted",
         "Autolock is off, so anyone who has the backup can read every secret of the Swarm, including passwords, certificates and the keys of the root CA.",
-        "Encrypt the backup. Alternatively, run `docker swarm update --autolock=true`, but a restore then needs the unlock key and `veritar unlock-swarm`.";
+        "Encrypt the backup. Alternatively, turn autolock on with `docker swarm update --autolock=true`. A restore then needs the unlock key and `veritar unlock-swarm`.";
     SWARM_AUTOLOCKED = "swarm/autolocked", Warning, Fail,
-        "Swarm is autolocked, so Docker's own restore fails unless it has one manager",
-        "`docker swarm init --force-new-cluster` rejects a locked key file, and `docker swarm unlock` waits for the other managers, if there are any (moby issue 36852).",
+        "Swarm is autolocked, so Docker's own restore procedure fails",
+        "`docker swarm init --force-new-cluster` rejects the locked key file. `docker swarm unlock` waits for the other managers, which no longer exist (moby issue 36852).",
         "Keep the unlock key. To restore, unpack the backup and run `veritar unlock-swarm` before you start Docker.";
     SWARM_UNLOCK_KEY_NEEDED = "swarm/unlock-key-needed", Error, Inconclusive,
         "Swarm is locked, and no unlock key was given",
@@ -915,7 +915,7 @@ codes! {
     SWARM_STATE_DAMAGED = "swarm/state-damaged", Error, Fail,
         "Swarm state file is damaged",
         "When Docker starts, it reads its own address and those of the other managers from this file.",
-        "Run the backup again with Docker stopped. You can also recreate this short file by hand from that of another node.";
+        "Run the backup again with Docker stopped. You can also recreate this short file by hand, with the file of another node as a template.";
     SWARM_JOIN_IN_PROGRESS = "swarm/join-in-progress", Warning, Fail,
         "node was joining a Swarm during the backup",
         "The node had not finished joining, so its copy of the cluster state may be incomplete.",
@@ -934,7 +934,7 @@ codes! {
         "Inspect the member with `veritar cat`, then run the backup again.";
     JSON_BEYOND = "json/beyond-reader", Error, Inconclusive,
         "JSON exceeds what veritar can read",
-        "The document has more than 127 levels, a number too large for a float, or half of a surrogate pair. This is valid JSON, but programs handle it differently. The content was not checked.",
+        "The document is nested more than 127 levels deep, has a number that is too large for a float, or has half of a Unicode surrogate pair. This is valid JSON, but programs handle it differently. The content was not checked.",
         "Check the reported position with the program that wrote the file.";
     JSON_DUPLICATE_KEY = "json/duplicate-key", Warning, Fail,
         "duplicate key in a JSON object",
@@ -942,11 +942,11 @@ codes! {
         "Compare the file with the original. If the original has no duplicate, the backup was changed.";
     JSON_MEMBER_MISSING = "json/member-missing", Error, Fail,
         "JSON document lacks a required value",
-        "The file is valid JSON, but it is not the expected document, or an item that a restore needs has lost its name.",
+        "The file is valid JSON, but lacks a value that the rule requires. Either it is the wrong document, or the value was lost.",
         "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
     JSON_EMPTY = "json/empty", Error, Fail,
         "JSON document has no content",
-        "The document is null, an empty object, or not an object. The row or file was emptied, or was never written.",
+        "The document is null, an empty object, or not an object. The file or database row that it comes from was emptied, or was never written.",
         "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
     JSON_UNFIT = "json/unfit-value", Warning, Fail,
         "JSON value has an unexpected type",
@@ -978,7 +978,7 @@ codes! {
         "Compare the blob with the one in the registry's storage, then run the backup again.";
     REGISTRY_LINK_MALFORMED = "registry/link-malformed", Error, Fail,
         "invalid registry link file",
-        "A link file must contain only `sha256:` and 64 lower-case hexadecimal digits. The tag, manifest or image layer that this one refers to cannot be pulled. A crash or a full disk can leave link files empty.",
+        "A link file must contain only `sha256:` and 64 lower-case hexadecimal digits. This file contains something else, so its tag, manifest or image layer cannot be pulled. A crash or a full disk can leave link files empty.",
         "Check the link in the registry's storage. If it is wrong there too, push the image again.";
     REGISTRY_LINK_ELSEWHERE = "registry/link-elsewhere", Error, Fail,
         "registry link does not match the digest in its path",
@@ -986,8 +986,8 @@ codes! {
         "Check the link in the registry's storage. If it is wrong there too, push the image again.";
     REGISTRY_MANIFEST_MALFORMED = "registry/manifest-malformed", Warning, Fail,
         "incomplete manifest",
-        "A blob looks like a manifest, but lacks required fields. Its image cannot be pulled, and the missing references were not checked.",
-        "Inspect the blob with `veritar cat`. If its digest matches, it was already incomplete when it was pushed.";
+        "A blob looks like a manifest, but lacks required fields. Its image cannot be pulled, and veritar cannot tell which other blobs the image needs.",
+        "Inspect the blob with `veritar cat`. If the blob matches its digest, the manifest was already incomplete when it was pushed.";
     BBOLT_META = "bbolt/meta", Error, Fail,
         "bbolt database has no valid meta page",
         "The file cannot be opened or interpreted without at least one of its two meta pages. It is damaged, or it is not a bbolt database.",
@@ -1018,7 +1018,7 @@ codes! {
         "Take another snapshot. Use `--skip-hash-check` only as a last resort, because it restores damaged data without a warning.";
     ETCD_NO_DIGEST = "etcd/no-digest", Error, Fail,
         "etcd snapshot has no digest",
-        "A restore will reject the file. `etcdctl snapshot save` always writes a digest, so this file either lost its last 32 bytes or was copied from a data directory (member/snap/db), possibly while etcd was writing to it.",
+        "A restore will reject the file. `etcdctl snapshot save` always writes a digest into the last 32 bytes. Either these bytes were lost, or the file is a copy of `member/snap/db` from a data directory. Such a copy may have been made while etcd was writing.",
         "Take a snapshot with `etcdctl snapshot save`. If this is the only backup, restore it with `etcdctl snapshot restore --skip-hash-check`.";
     ETCD_NO_KEYS = "etcd/no-keys", Error, Fail,
         "bbolt database is not an etcd snapshot",
@@ -1026,15 +1026,15 @@ codes! {
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd numbers all changes, and the gaps in this snapshot are not explained by compaction, which only removes replaced or deleted revisions. A store that was migrated from etcd 2 also has gaps until its first compaction. This check cannot detect the loss of the latest changes, or of keys that have not changed since the last compaction, because nothing else refers to them.",
+        "A restore will succeed, but keys will be missing or outdated. etcd numbers all changes, and some of these revision numbers are missing from the snapshot. veritar has ruled out compaction as the cause. However, a store that was migrated from etcd 2 has such gaps until its first compaction. Two kinds of loss leave no gap and are not detected: the latest changes, and keys that have not changed since the last compaction.",
         "Use another backup, or take another snapshot if the source still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
         "The snapshot is intact but nearly empty. It was taken from a new or emptied etcd, and restoring it would lose your data.",
-        "Use an older backup. Check which etcd the backup connects to, and whether it lost its data directory.";
+        "Use an older backup. Check that the backup job connects to the right etcd, and that this etcd has not lost its data directory.";
     ETCD_ALARM = "etcd/alarm", Error, Fail,
         "etcd alarm is active",
-        "Alarms are stored in the snapshot, so a restored etcd also refuses writes until they are cleared. NOSPACE is a warning, because the database was full but its data is complete. CORRUPT means that the etcd members had different data, and this snapshot may have the wrong version.",
+        "Alarms are stored in the snapshot, so a restored etcd also refuses writes until they are cleared. The alarm CORRUPT means that the etcd servers had different data, so the data in this snapshot may be wrong. The alarm NOSPACE means that the database was full. Its data is complete, so NOSPACE causes only a warning.",
         "For CORRUPT, use an earlier backup. For NOSPACE, compact and defragment etcd, run `etcdctl alarm disarm`, and take another snapshot.";
     ETCD_INCONSISTENT = "etcd/inconsistent", Error, Fail,
         "etcd snapshot is inconsistent",
@@ -1058,12 +1058,12 @@ codes! {
         "Get an intact copy of the archive. If you know that the files are good, you can create the list again.";
     CHECKSUM_NOT_COMPARED = "checksum/not-compared", Error, Inconclusive,
         "listed files were not compared with their checksums",
-        "Damage to these files may go unnoticed. Files whose paths lead out of the archive can never be compared.",
+        "Damage to these files may go unnoticed. A listed file can never be compared if its path points outside the archive.",
         "Follow the advice in the message.";
     POSTGRES_WAL_MISSING = "postgres/wal-missing", Error, Fail,
         "WAL that the backup needs is missing",
-        "PostgreSQL does not start without the WAL that its control file or backup label refers to. If the WAL is archived separately, a restore needs `restore_command` and the file recovery.signal.",
-        "Include `pg_wal` in the backup, even if it is a link to another disk, or keep all files from `pg_basebackup -X stream` or `-X fetch`. If you archive the WAL separately, use `--severity postgres/wal-missing=warning`.";
+        "PostgreSQL does not start without the write-ahead log (WAL) that its control file or backup label refers to. If the WAL is archived separately, a restore needs `restore_command` and the file recovery.signal.",
+        "Include `pg_wal` in the backup, even if it is a link to another disk. With `pg_basebackup`, use `-X stream` or `-X fetch`, and keep all files that it writes. If you archive the WAL separately, use `--severity postgres/wal-missing=warning`.";
     POSTGRES_WAL = "postgres/wal-damaged", Error, Fail,
         "WAL is damaged",
         "PostgreSQL stops replaying the WAL at the damage, and will not start from this backup.",
@@ -1079,7 +1079,7 @@ codes! {
     POSTGRES_FOLDER = "postgres/missing-folder", Error, Fail,
         "PostgreSQL data directory is incomplete",
         "PostgreSQL will not start, or will be unable to open some databases and tables.",
-        "Use `pg_basebackup`, or archive the entire data directory and the targets of the links in `pg_tblspc`.";
+        "Use `pg_basebackup`. Alternatively, archive the entire data directory, and also the directories that the links in `pg_tblspc` point to.";
     POSTGRES_MODE = "postgres/folder-mode", Warning, Fail,
         "PostgreSQL data directory is accessible to other users",
         "PostgreSQL refuses to start with these permissions. The program that copied the directory did not preserve them.",
@@ -1098,7 +1098,7 @@ codes! {
         "Get an intact copy, or run `pg_dump` again.";
     POSTGRES_ROWS = "postgres/truncated-rows", Error, Fail,
         "rows of a table are truncated",
-        "pg_restore will restore only the remaining rows, or none, without reporting an error.",
+        "pg_restore will restore only the rows before that point, or none at all. It will not report an error.",
         "Get an intact copy, or run `pg_dump` again.";
     POSTGRES_BLOCK = "postgres/damaged-dump", Error, Fail,
         "dump is truncated or damaged",
@@ -1106,15 +1106,15 @@ codes! {
         "Get an intact copy, or run `pg_dump` again and check its exit status.";
     POSTGRES_ORDER = "postgres/repacked-dump", Warning, Fail,
         "dump was repacked, and pg_restore cannot read it",
-        "pg_restore reads a dump sequentially, and needs the member names and the order that pg_dump wrote.",
+        "pg_restore reads a dump sequentially, so the members must keep the names and the order that pg_dump gave them.",
         "Extract the dump into an empty directory, and give that directory to `pg_restore`. In future, keep the file that pg_dump wrote.";
     DUMP_NO_TABLE = "dump/no-table", Warning, Fail,
         "database dump has no tables",
-        "The database was probably empty, because the job ran too early or against the wrong server or database. Options such as `--section` also leave out tables.",
+        "The database was probably empty. The job may have run before the tables were created, or connected to the wrong server or database. Options such as `--section` also leave out tables.",
         "Check the server and database name in the backup command. If the database should be empty, use `--severity dump/no-table=info`.";
     DUMP_NO_ROWS = "dump/no-rows", Warning, Fail,
         "database dump has tables but no rows",
-        "An application created its tables in an empty database, or an option such as `--schema-only` or `--no-data` left out the rows.",
+        "Either the application has not stored any data in this database, or an option such as `--schema-only` or `--no-data` left out the rows.",
         "Check the server and options in the backup command. If you only want the schema, use `--severity dump/no-rows=info`.";
     DUMP_NO_SCHEMA = "dump/missing-schema", Warning, Fail,
         "database dump has tables in a schema that it does not create",
@@ -1122,7 +1122,7 @@ codes! {
         "To restore this dump, run `CREATE SCHEMA` first. In future, use `pg_dump --schema`, or dump the entire database.";
     DUMP_CHARACTERS = "dump/lost-characters", Warning, Fail,
         "characters were replaced when the database was dumped",
-        "The tables use utf8mb4, but the dump uses a smaller character set. Emoji and rare characters became question marks, including those in file names.",
+        "The tables use utf8mb4, but the dump uses a smaller character set. Emoji and rare characters became question marks. This also affects file names that are stored in the database.",
         "Dump the database again with `--default-character-set=utf8mb4`.";
     SQL_TRUNCATED = "sql/truncated-dump", Error, Fail,
         "SQL dump is truncated",
@@ -1135,11 +1135,11 @@ codes! {
     SQL_MESSAGE = "sql/program-message", Error, Fail,
         "SQL dump contains a message from a program",
         "The dump program reported a problem, or error output was mixed into the dump by `2>&1`, `ssh` or `docker exec --tty`. A restore will stop there, or skip the affected statement.",
-        "Fix the reported problem, and run the dump again with standard error kept separate. If there are only warnings before the start of the dump, you can delete them from a copy.";
+        "Fix the reported problem, and run the dump again with standard error kept separate. If the messages are only warnings at the top of the file, you can instead delete them from a copy of the dump.";
     SQL_SYNTAX = "sql/syntax-error", Error, Fail,
         "SQL dump has a syntax error",
         "Another program wrote a message into the dump, or part of the dump was lost. A restore will stop there, or leave out what follows.",
-        "Run the dump again with standard error kept separate, or get an intact copy. If a stray message is the only problem, you can delete it from a copy.";
+        "Run the dump again with standard error kept separate, or get an intact copy. If a stray message is the only problem, you can delete the message from a copy of the dump.";
     SQL_NOT_TEXT = "sql/not-text", Error, Fail,
         "SQL dump contains binary data",
         "Dump programs never write these bytes. A disk block was lost, for example in a crash, or bytes were changed. A restore will stop there.",
@@ -1150,7 +1150,7 @@ codes! {
         "Run `pg_dumpall` without `--globals-only` or `--exclude-database`, and check that it connects to the right server.";
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
-        "veritar cannot tell whether the dump was truncated after a statement. It may have been written with an option such as `--compact`, or by a program whose end marker veritar does not know.",
+        "Dump programs normally write a last line that marks the end. Without that line, veritar cannot tell whether the dump is truncated. The dump may have been written with an option such as `--compact`, or by a program whose end marker veritar does not know.",
         "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--severity sql/no-end-marker=warning`.";
     SQL_UNKNOWN = "sql/unknown-dump", Error, Inconclusive,
         "not a SQL dump",
@@ -1182,7 +1182,7 @@ codes! {
         "Back up the database with `sqlite3 DATABASE \".backup FILE\"`, which includes the latest changes.";
     SQLITE_STALE_LOG = "sqlite/stale-log", Error, Fail,
         "SQLite write-ahead log is older than its database",
-        "SQLite applies the log when it opens the database, which silently discards newer tables and rows.",
+        "SQLite applies the log when it opens the database. The outdated log then overwrites newer tables and rows, without a warning.",
         "Restore the database without the file DATABASE-wal. In future, use `sqlite3 DATABASE \".backup FILE\"`.";
     SQLITE_JOURNAL = "sqlite/rollback-journal", Warning, Fail,
         "SQLite database was copied during a transaction",
@@ -1198,8 +1198,8 @@ codes! {
         "Get an intact copy, or back up the repository again.";
     GIT_OBJECT = "git/missing-object", Error, Fail,
         "Git bundle lacks objects",
-        "Git will refuse to clone from the bundle, although `git bundle verify` may pass. Either the repository was cloned with `--depth` or `--filter`, or a name was changed in the bundle's header, which has no checksum.",
-        "Get an intact copy, or back up the repository again from the server or from a `git clone --mirror`.";
+        "Git will refuse to clone from the bundle, although `git bundle verify` may pass. The repository may have been cloned with `--depth` or `--filter`. The bundle's header may also be damaged, because no checksum protects it.",
+        "Get an intact copy, or back up the repository again. Use the repository on the server, or a clone made with `git clone --mirror`.";
     GIT_INCREMENTAL = "git/incremental-bundle", Warning, Fail,
         "Git bundle is incremental",
         "The bundle contains only what was added since an earlier bundle. Git cannot clone from it alone.",
@@ -1214,7 +1214,7 @@ codes! {
         "If the item still exists at the source, run the backup again. Otherwise, recreate the item or remove the reference.";
     REFERENCE_INCOMPLETE = "reference/incomplete", Error, Fail,
         "referenced item is incomplete",
-        "The item cannot be used because part of it is missing, such as an image layer or all platforms of an image. Other findings list the missing parts.",
+        "The item cannot be used because part of it is missing. For example, an image lacks a layer, or a multi-platform image has none of its platforms. Other findings list the missing parts.",
         "Push the image again, then run the backup again.";
     REFERENCE_DUPLICATE = "reference/duplicate", Warning, Fail,
         "two members have the same key",
@@ -1226,7 +1226,7 @@ codes! {
         "Build and push the image again, then run the backup again.";
     IMAGE_LAYER_REFUSED = "image/layer-refused", Error, Fail,
         "image layer is rejected by a container engine",
-        "Either dockerd or containerd rejects such a layer, although the other accepts it.",
+        "dockerd and containerd disagree about such a layer: one accepts it, and the other rejects it.",
         "Build and push the image again, then run the backup again.";
     IMAGE_NAME = "image/name", Error, Fail,
         "image name contains upper-case letters",
@@ -1234,11 +1234,11 @@ codes! {
         "Give the image a lower-case name with `docker tag`, and save it under that name.";
     IMAGE_NOT_UNPACKED = "image/not-unpacked", Info, Fail,
         "some image layers were not unpacked",
-        "Unpacking takes several times as long as comparing digests, so veritar limits it for registries. For the remaining layers, only the digests were compared.",
+        "Unpacking takes several times as long as comparing digests, so veritar unpacks only a limited amount of a registry's image layers. For the remaining layers, only the digests were compared.",
         "To unpack more, for example in a weekly run, use `--limit layer-bytes=N`.";
     REFERENCE_UNLINKED = "reference/unlinked", Error, Fail,
         "referenced blob is not linked in its repository",
-        "A registry serves only the blobs that a repository links to. This blob exists, but cannot be pulled.",
+        "A registry serves only the blobs that a repository links to. This blob exists but has no such link, so it cannot be pulled.",
         "Check the repository's directory in the registry's storage. If the link is missing there too, push the image again.";
     REFERENCE_SIZE = "reference/size", Warning, Fail,
         "referenced item has an unexpected size",
@@ -1246,7 +1246,7 @@ codes! {
         "Compare the item with the original. If its digest matches, it is intact and only the recorded size is wrong.";
     RULE_GAP = "rule/gap", Error, Fail,
         "gap in numbered members",
-        "A row of a table is missing, and this would go unnoticed after a restore.",
+        "The members are numbered, like the rows of a table, and one number is missing. A restore would not notice the loss.",
         "Run the backup again. If the gap remains, ask the vendor before you rely on the backup.";
     RULE_CONDITION_UNKNOWN = "rule/condition-unknown", Info, Fail,
         "cannot tell whether a rule applies",
@@ -1263,10 +1263,10 @@ codes! {
     RULE_AGE_UNKNOWN = "rule/age-unknown", Warning, Fail,
         "age of the backup is unknown",
         "A rule limits the age, but no member has a modification time. The rule therefore checked nothing.",
-        "In the rule file, set `max-age.time` to a group that is captured from a file name, or remove the key.";
+        "In the rule file, extract the time from a member's name with a `[[capture]]` rule. Then set `max-age.time` to the name of the captured value. Alternatively, remove `max-age`.";
     RULE_SHRUNK = "rule/shrunk", Error, Fail,
         "archive is much smaller than the previous one",
-        "Data rarely shrinks between two backups, so part of it is probably missing.",
+        "Data rarely shrinks between two backups, so part of it is probably missing. The finding is an error only if a rule sets `min-size-ratio`. Without such a rule, veritar warns if the archive has shrunk to less than half its previous size.",
         "Compare the two archives with `veritar diff`. If the new size is correct, use `--severity rule/shrunk=warning` once, or choose another archive with `--previous`.";
     // --- private keys ---
     KEY_EMPTY = "key/empty", Error, Fail,
@@ -1303,7 +1303,7 @@ codes! {
         "Keep only the key that belongs to the certificate.";
     KEY_IRREGULAR = "key/irregular", Warning, Fail,
         "unexpected data in a private key file",
-        "The key itself is consistent, and programs ignore the extra data. However, the file was changed after it was written.",
+        "The key itself is intact, and programs ignore the extra data. However, the file was changed after it was written.",
         "Compare the file with another copy.";
     // --- certificates ---
     CERTIFICATE_EMPTY = "certificate/empty", Error, Fail,
@@ -1320,12 +1320,12 @@ codes! {
         "Take the certificate from another copy, or get it from a running server with `openssl s_client -showcerts`.";
     CERTIFICATE_SIGNATURE = "certificate/signature", Error, Fail,
         "invalid certificate signature",
-        "The certificate was changed after it was signed, so clients will reject it. The finding is a warning if an earlier key of a CA with the same name may have signed it. It is only information if a CA signed its new key with its old one, as `docker swarm ca --rotate` does.",
+        "The certificate was changed after it was signed, so clients will reject it. There are two milder cases. If the CA may have signed the certificate with an earlier key, the finding is a warning. If the CA signed its own new key with its old key, the finding is only a note. `docker swarm ca --rotate` creates such certificates.",
         "Get another copy of the certificate, and compare the two.";
     CERTIFICATE_EXPIRED = "certificate/expired", Error, Fail,
         "certificate is expired",
-        "Connections that depend on the certificate will be refused after a restore. The finding is a warning if other certificates in the same file are still valid. In a Swarm, `swarm init --force-new-cluster` renews the node's certificate if Docker started without `docker-state.json`, but it rejects an expired root CA. To check a different date, use `--at`.",
-        "Renew the certificate before or right after the restore. For the root CA of a Swarm, run `docker swarm ca --rotate` on the source, then run the backup again.";
+        "Connections that depend on the certificate will be refused after a restore. If other certificates in the same file are still valid, the finding is only a warning. A Swarm can be restored with an expired node certificate, but not with an expired root CA.",
+        "Renew the certificate before or right after the restore. For a Swarm node, remove `docker-state.json` before you start Docker; `docker swarm init --force-new-cluster` then renews the certificate. For the root CA of a Swarm, run `docker swarm ca --rotate` in the running cluster, then run the backup again. To check a different date, use `--at`.";
     CERTIFICATE_NOT_YET_VALID = "certificate/not-yet-valid", Error, Fail,
         "certificate is not valid yet",
         "Connections that depend on the certificate will be refused until it becomes valid. Usually, a clock was wrong when it was issued, or the date given with `--at` is wrong.",
@@ -1348,11 +1348,11 @@ codes! {
         "If you trust the archive, raise the limit with `--limit certificates=N`.";
     CERTIFICATE_IRREGULAR = "certificate/irregular", Warning, Fail,
         "unexpected data in a certificate file",
-        "Programs ignore the extra data and read the certificate. However, the file was changed after it was written, or it contains a private key that everyone can read.",
+        "Programs ignore the extra data and read the certificate. However, the file was changed after it was written, or it contains a private key. Anyone who may read the certificate can then read the key.",
         "Compare the file with another copy. If it contains a private key, treat the key as disclosed.";
     CERTIFICATE_NO_AUTHORITY = "certificate/no-authority", Error, Fail,
         "certificate is not a CA certificate",
-        "The file should contain a CA certificate, but has that of a server or user. After a restore, clients will reject all certificates that are issued with it.",
+        "The file should contain a CA certificate, but contains the certificate of a server or user. After a restore, clients will reject all certificates that are issued with it.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_KEY_MISMATCH = "certificate/key-mismatch", Error, Fail,
         "private key does not match the certificate",
@@ -1360,11 +1360,11 @@ codes! {
         "Find the matching key and certificate on the node, then run the backup again.";
     CERTIFICATE_NOT_ISSUED = "certificate/not-issued", Error, Fail,
         "certificate was not issued by the CA next to it",
-        "Clients that trust this CA will reject the certificate, so parts of the restored system cannot connect to each other. A CA with the same name but a different key comes from another cluster, or from before a key rotation.",
+        "Clients that trust this CA will reject the certificate, so parts of the restored system cannot connect to each other. If the CA has the right name but a different key, it belongs to another cluster, or its key was rotated.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_UNPAIRED = "certificate/unpaired", Warning, Fail,
         "private key or certificate without its counterpart",
-        "A service needs both files. A certificate cannot be used without its private key, and would have to be issued again after a restore. The key of a CA may be stored elsewhere on purpose.",
+        "A service needs both files. A certificate cannot be used without its private key, and would have to be issued again after a restore. For a CA, the key may be stored elsewhere on purpose.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_NOT_COMPARED = "certificate/not-compared", Info, Fail,
         "key, certificate and CA could not be compared",
@@ -1377,11 +1377,11 @@ codes! {
     // --- several backups of one cluster ---
     AUDIT_PART_MISSING = "audit/part-missing", Error, Fail,
         "a part of the cluster has no backup",
-        "Without a Swarm backup, services, networks, secrets and configs are lost. Without a UCP backup, users and access control are lost. Without the DTR backups, all images or their names are lost.",
-        "Back up this part now. If the cluster is lost, look for another copy, or restore the other parts. If the cluster never had this part, list its parts with `--parts`.";
+        "Without a Swarm backup, services, networks, secrets and configs are lost. Without a UCP backup, users and access control are lost. DTR needs two backups: one for the images, and one for the metadata with their names.",
+        "Back up this part now. If the cluster is lost, look for another copy, or restore the other parts. If the cluster never had this part, use `--parts` to name the parts that it has.";
     AUDIT_PART_STALE = "audit/part-stale", Error, Fail,
         "the backup of one part is much older than the others",
-        "After a restore, this part would lack the later changes that the other parts refer to.",
+        "After a restore, the newer parts could refer to data that this part does not have.",
         "Back up this part now, and find out why its backups stopped. If they are meant to be less frequent, raise `--max-distance`.";
     AUDIT_PART_DAMAGED = "audit/part-failed", Error, Fail,
         "the backup of one part does not pass",
@@ -1398,11 +1398,11 @@ codes! {
     AUDIT_NEWER_UNDECIDED = "audit/newer-undecided", Error, Inconclusive,
         "a newer backup of this part could not be checked",
         "The newer backup may be good. However, with the given passphrases and keys, the cluster can only be restored to the time of the older archive.",
-        "Also give the passphrase or key of the newer archive. Its findings say which is missing.";
+        "Also give the passphrase or key of the newer archive. The findings for that archive say what is missing.";
     AUDIT_SHRUNK = "audit/shrunk", Warning, Fail,
         "a backup is much smaller than those before it",
         "The backup passes all rules, but data that was in earlier backups may be missing.",
-        "Compare it with an earlier archive with `veritar diff`. If the data was deleted on purpose, no action is needed.";
+        "Use `veritar diff` to compare this backup with an earlier one. If the data was deleted on purpose, no action is needed.";
     AUDIT_TOO_OLD = "audit/too-old", Error, Fail,
         "backup is older than allowed",
         "A restore would lose all changes since this backup.",
@@ -1413,19 +1413,19 @@ codes! {
         "Run `veritar rehearse --history FILE` regularly, and give that file to the audit with `--rehearsals`.";
     AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Warning, Fail,
         "the last rehearsal is older than allowed",
-        "No restore has been tested with later changes, such as a new version of Docker.",
+        "Changes since the last rehearsal, such as a new version of Docker, may have broken the restore.",
         "Find out why `veritar rehearse` no longer runs. If it is meant to run less often, raise `--max-rehearsal-age`.";
     AUDIT_REHEARSAL_FAILED = "audit/rehearsal-failed", Error, Fail,
         "the last rehearsal of one part failed",
         "A real restore from this archive would also fail, lose data, or take too long.",
-        "Run `veritar rehearse` on the archive to see the cause. Then rehearse an earlier backup, and keep both.";
+        "Run `veritar rehearse` on the archive to see the cause. Then rehearse an earlier backup, and keep both archives.";
     AUDIT_TIME_UNKNOWN = "audit/time-unknown", Warning, Inconclusive,
         "the time of a backup is unknown",
         "veritar cannot check whether this backup was taken at about the same time as the other parts.",
         "Put the date in the file name, as in `dtr-2026-12-21.tar`.";
     AUDIT_WRONG_ORDER = "audit/wrong-order", Warning, Fail,
         "the backups were taken in the wrong order",
-        "Each part refers to the parts before it. Anything that was added between the backups is missing from one of them.",
+        "The parts refer to each other. If something was added between two backups, one part may refer to data that the other part lacks.",
         "Back up Swarm first, then UCP, then the DTR metadata, and then the DTR images.";
     AUDIT_OTHER_CLUSTER = "audit/other-cluster", Error, Fail,
         "a backup comes from another cluster",
@@ -1458,10 +1458,10 @@ codes! {
     AUDIT_IMAGES_UNCHECKED = "audit/images-unchecked", Warning, Inconclusive,
         "the images were not compared with the metadata",
         "Missing or changed images would go unnoticed.",
-        "Audit the archives themselves, or reports from `veritar audit`, which list the blobs. For more than 16 million blobs, use `--limit references=N`.";
+        "Run the audit on the archives themselves. If you audit JSON reports instead, use those of `veritar audit`, because they list the blobs. If the registry has more than 16 million blobs, use `--limit references=N`.";
     AUDIT_WRONG_VERSION = "audit/wrong-version", Error, Fail,
         "backup does not match the target version",
-        "These products only restore backups from the same major and minor version.",
+        "The product can only restore a backup that was written by the same major and minor version.",
         "Install the version that wrote the backup, restore it, and then upgrade.";
     AUDIT_VERSION_UNKNOWN = "audit/version-unknown", Warning, Inconclusive,
         "the version of a backup is unknown",
@@ -1475,7 +1475,7 @@ codes! {
         "Provide what the message asks for, or run the rehearsal on any other Linux machine.";
     REHEARSE_UNSUPPORTED = "rehearse/unsupported", Error, Inconclusive,
         "this kind of backup cannot be rehearsed",
-        "veritar can only rehearse products that run without their vendor's container images.",
+        "A rehearsal of this product would need its vendor's container images, which veritar does not run.",
         "Restore the backup manually in a test environment. `veritar audit` prints the steps.";
     REHEARSE_UNSAFE_MEMBER = "rehearse/unsafe-member", Error, Fail,
         "a dangerous member was not extracted",
@@ -1484,11 +1484,11 @@ codes! {
     REHEARSE_NOT_RESTORED = "rehearse/not-restored", Error, Fail,
         "the backup could not be restored",
         "A real restore would fail in the same way.",
-        "Read the server's error message. Then rehearse the previous backup, and keep both.";
+        "Read the server's error message. Then rehearse the previous backup, and keep both archives.";
     REHEARSE_NEW_CLUSTER = "rehearse/new-cluster", Error, Fail,
         "a new cluster started instead of the restored one",
         "The restore reports success, but all data from the backup is missing.",
-        "Use another backup. Check that this one contains the certificate, key and log of a single manager.";
+        "Use another backup. Check that the certificate, key and log in this backup all come from the same manager.";
     REHEARSE_CERTIFICATE = "rehearse/certificate-rejected", Error, Fail,
         "clients reject a restored certificate",
         "After a restore, browsers, nodes and client bundles cannot connect.",
@@ -1503,8 +1503,8 @@ codes! {
         "Rehearse an earlier backup. If it differs too, use the product version that wrote the backup.";
     REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning, Fail,
         "the restore was rehearsed with a different version",
-        "These products only support a restore with the version that wrote the backup.",
-        "Install the version that wrote the backup, or give the path of its program with `--dockerd`.";
+        "The product only supports a restore with the version that wrote the backup.",
+        "Install the version that wrote the backup, or give the path of that version's `dockerd` with `--dockerd`.";
     REHEARSE_TOO_SLOW = "rehearse/too-slow", Error, Fail,
         "the restore took longer than allowed",
         "The cluster would be down for longer than planned.",

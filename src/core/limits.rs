@@ -92,22 +92,22 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
 limits! {
-    /// Maximum size of the extension headers (pax records, GNU long names) before one member. Go allows 1 MiB for each
-    /// header, and tar-core 1 MiB in total.
+    /// Maximum size of the extension headers (pax records, GNU long names) before one member. For comparison, Go's tar
+    /// reader allows 1 MiB for each header, and the Rust library tar-core allows 1 MiB in total.
     extension_bytes: "extension-bytes" = MIB;
-    /// Maximum number of extension headers before one member. tar-core allows 16.
+    /// Maximum number of extension headers before one member. The Rust library tar-core has the same limit.
     extension_headers: "extension-headers" = 16;
-    /// Maximum number of sparse regions in one member. tar-core allows 10,000.
+    /// Maximum number of regions with data in one sparse member. The Rust library tar-core has the same limit.
     sparse_regions: "sparse-regions" = 10_000;
-    /// Maximum total size of the holes in sparse members that are hashed or written as zeros. Hashing takes half a
-    /// second per gigabyte. Files beyond the limit get no digest.
+    /// Maximum total size of the holes in sparse members that veritar hashes or writes as zeros. Hashing takes half a
+    /// second per gigabyte. If the holes are only needed for a digest, veritar omits that digest and reports a note.
     hole_bytes: "hole-bytes" = 32 * GIB;
-    /// Length in bytes above which a path is reported as too long to restore. Linux allows 4 KiB (PATH_MAX), including
-    /// the final NUL.
+    /// Maximum length in bytes of a path that can be restored. A longer path causes the error `tar/long-path`. Linux
+    /// allows 4 KiB (PATH_MAX), including the final NUL.
     path_bytes_warn: "path-bytes-warn" = 4 * KIB - 1;
-    /// Maximum length of a path in bytes.
+    /// Maximum length in bytes of a path that veritar reads.
     path_bytes: "path-bytes" = 64 * KIB;
-    /// Maximum number of components in a path. node-tar allows 1,024.
+    /// Maximum number of components in a path. The tar library of Node.js has the same limit.
     path_depth: "path-depth" = 1_024;
     /// Maximum number of compression and encryption layers around one archive.
     layers: "layers" = 4;
@@ -116,88 +116,92 @@ limits! {
     /// Maximum nesting depth of the packets in one OpenPGP message. gpg and Sequoia allow more, but backups do not need
     /// it.
     openpgp_nesting: "openpgp-nesting" = 4;
-    /// Maximum number of session-key packets in one OpenPGP message. Each can take a third of a second to try.
+    /// Maximum number of session-key packets in one OpenPGP message. A message has one for each passphrase or
+    /// recipient. Trying one can take a third of a second.
     openpgp_session_keys: "openpgp-session-keys" = 64;
     /// Maximum size of an OpenPGP packet that is held in memory, such as a session key or a signature.
     openpgp_packet_bytes: "openpgp-packet-bytes" = MIB;
-    /// Maximum size of an AEAD chunk in an OpenPGP message. A chunk is held in memory until it is authenticated. RFC
-    /// 9580 allows 4 MiB, but GnuPG could write larger chunks.
+    /// Maximum size of one chunk in an OpenPGP message that uses AEAD encryption. A chunk is held in memory until it is
+    /// authenticated. RFC 9580 allows only 4 MiB, but GnuPG has been able to write larger chunks.
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
     /// Maximum compression ratio, in decompressed bytes per compressed byte. 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Number of decompressed bytes by which one layer may exceed `ratio`. A zero byte counts as 1/32 of a byte, so the
-    /// default allows a run of 32 GiB of zeros.
+    /// Extra decompressed bytes that one layer may produce, on top of what `ratio` allows. Zeros count at 1/32 of their
+    /// size, so the default allows 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Number of decompressed bytes by which all inner archives and image layers together may exceed `ratio` times the
-    /// bytes read from the file. A zero byte counts as half a byte. The limit also applies to each inner compression
-    /// layer, where a zero byte counts as 1/16. If `ratio-after-bytes` is larger, it applies instead.
+    /// Extra decompressed bytes that all inner archives and image layers together may produce, on top of what `ratio`
+    /// allows. If `ratio-after-bytes` is larger, veritar uses that value instead.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Maximum number of inner archives, compressed members and image layers that are opened. One more is allowed for
-    /// every 4 bytes read from the file.
+    /// Number of inner archives, compressed members and image layers that veritar opens even in a tiny file. The
+    /// allowance grows with the size of the file.
     inner_archives: "inner-archives" = 25_000;
-    /// Maximum space that salvaging uses at one time in memory and in `TMPDIR`, in addition to `ratio` times the size
-    /// of the file.
+    /// Extra space that salvaging may use in memory and `TMPDIR` together, on top of what `ratio` allows.
     temporary_bytes: "temporary-bytes" = GIB;
-    /// Maximum number of bytes that salvaging decodes in searches and failed attempts, in addition to 64 times the size
-    /// of the file. Each gzip, bzip2 or xz frame with a correct checksum raises the allowance.
+    /// Extra bytes that salvaging may decode while it searches for readable data. Failed attempts count too. The
+    /// allowance grows with the size of the file, and with each gzip, bzip2 or xz frame that has a correct checksum.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
-    /// Number of bytes by which a file that is repaired from PAR2 files may exceed the combined size of the damaged
-    /// file and the recovery data. This only happens with repeated blocks, such as zeros.
+    /// Extra size for a file that is repaired from PAR2 files. Normally, such a file is no larger than the damaged file
+    /// and the recovery data together. Only files with repeated blocks, such as zeros, need more.
     par2_growth_bytes: "par2-growth-bytes" = GIB;
     /// Maximum decompressed size of one layer. 0 means no limit.
     output_bytes: "output-bytes" = 0;
-    /// Maximum window size of an xz, lzip or zstd decoder, in bytes. `xz -9` needs 64 MiB, and the zstd program allows
-    /// 128 MiB.
+    /// Maximum memory for the window (dictionary) of an xz, lzip or zstd decoder. Files written by `xz -9` need 64 MiB.
+    /// The zstd program also has a limit of 128 MiB.
     decoder_memory: "decoder-memory" = 128 * MIB;
-    /// Maximum number of findings that are listed for each code and severity. Further findings are only counted.
+    /// Maximum number of findings that are listed for each code and severity. Further findings are only counted. This
+    /// does not change the verdict.
     findings_per_code: "findings-per-code" = 100;
     /// Maximum number of paths that are remembered to detect duplicate members.
     unique_paths: "unique-paths" = 16 * MIB;
-    /// Maximum memory for the symbolic links that are remembered to detect members written through a link.
+    /// Maximum memory for remembering symbolic links. veritar needs them to detect members that are written through a
+    /// link.
     symlink_bytes: "symlink-bytes" = 64 * MIB;
-    /// Maximum memory for the names that are remembered to resolve hard links in a cpio archive. Each name takes 256
-    /// bytes plus the length of its path.
+    /// Maximum memory for remembering the names in a cpio archive. veritar needs them to resolve hard links. Each name
+    /// takes 256 bytes plus the length of its path.
     hard_link_bytes: "hard-link-bytes" = 256 * MIB;
-    /// Maximum number of symbolic links that are followed for one path. Linux follows 40.
+    /// Maximum number of symbolic links that are followed for one path. A longer chain is reported as
+    /// `entry/link-loop`. Linux has the same limit.
     symlink_steps: "symlink-steps" = 40;
     /// Maximum size of a member that must be held in memory to be checked, such as a PEM or JSON file.
     probe_bytes: "probe-bytes" = 16 * MIB;
-    /// Maximum memory for encrypted Raft entries and snapshots whose key has not been read yet. Above the limit,
-    /// veritar keeps only the start of large records, which is enough to test the key. After that, it drops the oldest
-    /// entries.
+    /// Maximum memory for encrypted Raft data that comes before its key in the archive. If this memory is full, veritar
+    /// keeps only the start of large records, which is enough to test the key. If it is still full, veritar drops the
+    /// oldest log entries.
     raft_held_bytes: "raft-held-bytes" = 32 * MIB;
-    /// Maximum number of pages that are checked in a bbolt database. Each takes 100 bytes of memory, and eight times as
-    /// many references between pages are allowed. With 4 KiB pages, the default covers 16 GiB. etcd advises against
-    /// more than 8 GiB.
+    /// Maximum number of pages that are checked in a bbolt database, such as an etcd snapshot. Each page takes 100
+    /// bytes of memory. With 4 KiB pages, the default covers 16 GiB, twice the largest size that etcd recommends. The
+    /// number of references between pages is limited to eight times this value.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
-    /// Maximum number of overlapping pages of a bbolt database that are read at the same time. Newer pages can overlap
-    /// free ones.
+    /// Maximum number of pages of a bbolt database that may overlap at one position. Overlaps occur when new pages
+    /// reuse the space of free ones.
     bbolt_overlaps: "bbolt-overlaps" = 64;
-    /// Maximum number of pages that are checked in an SQLite database. Each takes about 60 bytes of memory. With 4 KiB
-    /// pages, the default covers 64 GiB.
+    /// Maximum number of pages that are checked in an SQLite database. Each page takes about 60 bytes of memory. With 4
+    /// KiB pages, the default covers 64 GiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
-    /// Maximum memory for the changed pages in an SQLite log, and for a database or log whose counterpart comes later
-    /// in the archive. Inner archives share this memory. If `probe-bytes` is larger, it applies instead. SQLite
-    /// normally restarts a log at 4 MiB.
+    /// Maximum memory for applying SQLite logs to their databases. veritar keeps the changed pages of each log in
+    /// memory. It also keeps a database until its log appears in the archive, or a log until its database appears. A
+    /// log is normally no larger than 4 MiB. If `probe-bytes` is larger than this limit, veritar uses that value
+    /// instead.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
     /// Maximum number of names and references that are remembered to detect missing members. Each takes about 50 bytes
-    /// of memory. A registry has 25 for each image.
+    /// of memory. A registry needs about 25 of them for each image.
     references: "references" = 16 * MIB;
-    /// Maximum total size of the image layers in a registry that are unpacked, as a container engine would do. The
-    /// remaining layers are only compared with their digests.
+    /// Maximum total size of the image layers that veritar unpacks in the backup of a registry. The remaining layers
+    /// are only compared with their digests. This causes a note, and does not change the verdict.
     layer_bytes: "layer-bytes" = 10_000_000_000;
-    /// Maximum count of numbered members, such as table rows, that are tracked to detect gaps. Each takes one bit of
+    /// Maximum number of numbered members, such as table rows, that are tracked to detect gaps. Each takes one bit of
     /// memory.
     group_numbers: "group-numbers" = 64 * MIB;
     /// Maximum number of directories in one archive that are checked as possible backups of a product. Those with the
     /// shortest paths are checked first.
     roots: "roots" = 4 * KIB;
-    /// Maximum number of members whose keys, certificates and logs are kept for comparison with each other.
+    /// Maximum number of keys, certificates and log files that veritar remembers in order to compare them with each
+    /// other.
     evidence: "evidence" = 16 * KIB;
     /// Maximum memory for the names and checksums of files that are compared with a checksum list. Each file takes
     /// about 100 bytes.
     checksum_bytes: "checksum-bytes" = 256 * MIB;
-    /// Maximum number of certificates in one member. The bundle of all public CAs has 150.
+    /// Maximum number of certificates in one member. For comparison, the bundle of all public CAs has 150.
     certificates: "certificates" = 256;
     /// Maximum memory for the members that `diff` compares or `find` matches. Each takes about 110 bytes plus the
     /// length of its path.
@@ -210,7 +214,7 @@ limits! {
     extracted_members: "extracted-members" = 16 * MIB;
     /// Maximum number of bytes that `rehearse` extracts. 0 means that only the free space limits it.
     extracted_bytes: "extracted-bytes" = 0;
-    /// Maximum memory for an Argon2 key derivation. rPGP allows 2 GiB.
+    /// Maximum memory for deriving a key from a passphrase with Argon2. The OpenPGP library rPGP has the same limit.
     argon2_bytes: "argon2-bytes" = 2 * GIB;
 }
 

@@ -13,8 +13,8 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "digest",
-    about: "lets other members refer to a file by its path or by its SHA-256, as `sha256:…`. If the file name is a \
-            SHA-256, it must match the content",
+    about: "records the path and the SHA-256 of a file. Other members can then refer to the file by its path, or as \
+            `sha256:…`. If the file is named after a SHA-256, its content must have that SHA-256",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(DigestProbe::new(input)))
 };

@@ -17,8 +17,9 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "mydumper-file",
-    about: "checks a file written by mydumper. A `[[reference]]` from these members to themselves checks that each \
-            table with rows has a definition, and that the files of each table in `metadata` exist",
+    about: "checks a file written by mydumper. With a [reference rule](#checks-across-members), it also checks that \
+            no files are missing. Each table that has rows must have a schema file. Each table that the file \
+            `metadata` lists must have its files",
     facts: &[(
         "table-list",
         "`yes` if the file `metadata` lists the tables, otherwise `no`; only reported for that file",

@@ -15,8 +15,9 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("empty", "`allowed` (the default) or `refused`"),
         (
             "facts",
-            "`NAME=START` finds the first line that begins with START, and reports the rest of that line as fact \
-             NAME; `NAME=` reports the entire first line",
+            "`NAME=START` finds the first line that begins with START, and reports the rest of that line as the fact \
+             NAME. For example, `version=Version:` reports the text after `Version:`. Without START, the fact is the \
+             first line of the file",
         ),
     ],
     facts: &[

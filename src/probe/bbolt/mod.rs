@@ -31,10 +31,10 @@ use tree::{PageUse, TreeCheck};
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "bbolt",
     about: "checks a bbolt database: its length, its meta pages, its freelist, and every page in use",
-    settings: &[("empty", "`allowed` accepts an empty file, in which bbolt creates a new database")],
+    settings: &[("empty", "`allowed` accepts an empty file. bbolt would create a new database in such a file")],
     facts: &[
         ("page-size", "page size in bytes"),
-        ("pages", "number of pages up to the high-water mark; the file may be longer"),
+        ("pages", "number of pages that the database has allocated; the file may be longer"),
         ("txid", "ID of the last transaction"),
         ("free-pages", "number of pages on the freelist, if the database has one"),
         ("buckets", "number of buckets, nested ones included"),

@@ -20,8 +20,8 @@ use crate::settings::has_word;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "checksums",
-    about: "reads a list of the checksums of other members, which a `[[checksums]]` rule then compares with those \
-            members. It supports the formats of `sha256sum`, `md5sum` and similar tools, `shasum --tag`, \
+    about: "reads a list of the checksums of other members. A `[[checksums]]` rule then compares those members with \
+            the list. The probe supports the formats of `sha256sum`, `md5sum` and similar tools, `shasum --tag`, \
             PowerShell's `Get-FileHash`, dpkg (`md5sums`), mtree, BagIt (`manifest-*.txt`) and PostgreSQL \
             (`backup_manifest`)",
     settings: &[(

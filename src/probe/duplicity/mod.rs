@@ -28,12 +28,13 @@ use name::{BackupTime, FileRole, SetFile};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "duplicity",
-    about: "checks a manifest, volume or signature file of duplicity. A `[[reference]]` from these members to \
-            themselves checks that each backup chain is complete, and that each volume has the SHA-1 that its \
-            manifest states",
+    about: "checks a manifest, volume or signature file of duplicity. With a [reference \
+            rule](#checks-across-members), it also checks that each backup chain is complete, and that each volume \
+            has the SHA-1 that its manifest states",
     settings: &[(
         "check",
-        "`files` makes the references check instead that the newest chain has a volume that contains files",
+        "`files` replaces the checks of the reference rule with a different one. The newest chain must then contain \
+         at least one backed-up file",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))

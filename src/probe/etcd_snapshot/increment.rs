@@ -14,9 +14,11 @@ use crate::result::ProbeResult;
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-increment",
     about: "checks a snapshot written by etcd-backup-restore, named `Full-…` or `Incr-…`. The content must match the \
-            SHA-256 at its end. For uncompressed full snapshots and for gzip, other probes check that SHA-256. A \
-            `[[reference]]` from these members to themselves checks that no snapshot is missing after the latest \
-            full snapshot",
+            SHA-256 at its end. With a [reference rule](#checks-across-members), the probe also checks that no \
+            snapshot is missing after the latest full snapshot.\n\
+            \n\
+            Two kinds of snapshot need a second probe to check their SHA-256. For an uncompressed full snapshot, add \
+            `etcd-snapshot`. For a gzip file, add `archive` with `content = \"sha256-trailer\"`",
     settings: &[],
     facts: &[],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),

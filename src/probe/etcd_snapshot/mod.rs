@@ -77,17 +77,25 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-snapshot",
     about: "checks an etcd snapshot: the bbolt database, and the SHA-256 at its end",
     settings: &[
-        ("digest", "`none` for the database of a data directory, `member/snap/db`, which has no SHA-256 at its end"),
+        (
+            "digest",
+            "`none` accepts a file that has no SHA-256 at its end. Use it for `member/snap/db`, the database in \
+             etcd's data directory",
+        ),
         ("min-keys", "minimum number of keys, not counting deleted keys"),
     ],
     facts: &[
-        ("writer", "`other` for an intact bbolt database that has none of etcd's buckets, otherwise `etcd`"),
+        ("writer", "normally `etcd`; `other` if the file is an intact bbolt database of another program"),
         ("revision", "latest revision, as in `etcdctl snapshot status`"),
         ("keys", "total number of keys, including etcd's own, as in `etcdctl snapshot status`"),
         ("live-keys", "number of keys that are not deleted; only reported if `min-keys` is set"),
         ("size", "size of the database in bytes, as in `etcdctl snapshot status`"),
         ("txid", "ID of the last transaction"),
-        ("members", "number of cluster members; etcd before 3.5 also lists those from before a restore"),
+        (
+            "members",
+            "number of etcd servers in the cluster. Before etcd 3.5, this includes the servers that the cluster had \
+             before it was last restored",
+        ),
         ("consistent-index", "index of the last Raft entry that was applied"),
         ("term", "Raft term of that entry; since etcd 3.5"),
         ("cluster-version", "cluster version"),

@@ -29,9 +29,9 @@ use pack::PackReader;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "git-bundle",
-    about: "checks a Git bundle: its header, the checksum of its pack, and whether git can clone from it. Gitaly \
-            names incremental bundles `REPOSITORY/BACKUP/002.bundle` and so on. A `[[reference]]` from these \
-            members to themselves checks that the previous bundle exists for each of them",
+    about: "checks a Git bundle: its header, the checksum of its pack, and whether git can clone from it. GitLab's \
+            Gitaly numbers its incremental bundles, as in `REPOSITORY/BACKUP/002.bundle`. With a [reference \
+            rule](#checks-across-members), the probe also checks that each of these bundles has its predecessor",
     facts: &[
         ("version", "`2` or `3`"),
         ("object-format", "`sha1` or `sha256`"),

@@ -33,35 +33,46 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "json",
     about: "checks a JSON or YAML document. It must be well-formed, contain the required values, and refer only to \
-            members that exist",
+            members that exist. The settings select values with JSON pointers (RFC 6901), such as `/config/name`",
     settings: &[
         ("syntax", "`json` (the default) or `yaml`; only the first document of a YAML file is checked"),
-        ("required", "pointers (RFC 6901) to values that must exist and not be null"),
+        ("required", "pointers to values that must exist and not be null"),
         ("not-empty", "pointers to values that must exist and be neither null, false nor empty"),
         ("object", "`required` means that the document must be an object with at least one key"),
         ("facts", "`NAME=POINTER` reports the value as fact NAME"),
         ("schemes", "like `facts`, but reports only the scheme of a URL, because the rest may contain a password"),
-        ("defines", "pointers to the names by which other members refer to this one; `{/a}:{/b}` joins two values"),
+        (
+            "defines",
+            "pointers to values that serve as names of this member, so that other members can refer to it. A template \
+             such as `{/a}:{/b}` builds one name from two values",
+        ),
         (
             "unique",
-            "pointers to a value that must be unique in the directory; the first value that exists is used, and an empty \
-             pointer selects the whole document",
+            "pointer to a key, such as the ID of a row. No two members in a directory may have the same key. If you \
+             give several pointers, the first one that has a value is used. An empty pointer means the whole document",
         ),
-        ("size", "pointer to the size in bytes of the object that `defines` gives a name to"),
+        (
+            "size",
+            "pointer to a size in bytes. Use it with `defines` if the document describes another object, such as a \
+             blob. References that state a size must then match this size",
+        ),
         (
             "refers",
-            "pointers to the names of members that must exist, as `ROLE=POINTER` or `POINTER`; `*` in a pointer \
-             matches every element of an array or every key of an object",
+            "pointers to the names of other members, which must exist. A `*` in a pointer matches every element of an \
+             array, or every key of an object. For example, `/layers/*/digest` finds one reference in each element of \
+             `layers`. To name the kind of reference in messages, write `ROLE=POINTER`, as in \
+             `layer=/layers/*/digest`",
         ),
         (
             "refers-size",
-            "pointer to the size of the referenced member; it is relative to the last `*` in `refers`, or to the \
-             document if there is no `*`",
+            "pointer to the expected size of the referenced member. The pointer starts at the element that the last \
+             `*` in `refers` matched. In the example above, `/size` therefore means `/layers/*/size`. If `refers` has \
+             no `*`, the pointer starts at the top of the document",
         ),
         (
             "unless",
-            "pointers that are relative in the same way as `refers-size`; the reference is optional if one of them \
-             matches a value that is neither empty nor false",
+            "pointers that make a reference optional. The referenced member may be missing if one of them has a value \
+             other than empty or false. These pointers start at the same place as `refers-size`",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),

@@ -30,7 +30,7 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("empty", "`allowed` accepts an empty file"),
         (
             "expired",
-            "severity of the finding for an expired certificate; use `info` if a restore renews the certificate, and \
+            "severity of the finding for an expired certificate. Use `info` if a restore renews the certificate. Use \
              `error` if a restore refuses expired certificates",
         ),
         ("min-days", "warn if a certificate expires within this many days after the restore date"),
@@ -39,7 +39,7 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("encoding", "`PEM` or `DER`"),
         ("certificates", "number of certificates"),
         ("subject", "subject of each of the first 16 certificates, in order"),
-        ("common-name", "common name (CN) in the subject of the first certificate, which is the one that programs use"),
+        ("common-name", "common name (CN) in the subject of the first certificate; programs use that certificate"),
         ("organization", "organization (O) in the subject of the first certificate"),
         ("organizational-unit", "organizational unit (OU) in the subject of the first certificate"),
         ("issuer", "issuer of each certificate"),

@@ -28,8 +28,9 @@ use crate::sql_dump::Utf8Check;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-custom-dump",
-    about: "checks a dump written by `pg_dump --format custom`. The table of contents must be intact. The rows of \
-            each table must be present and complete, must decompress, and must all have the same number of columns",
+    about: "checks a dump written by `pg_dump --format custom`. The table of contents must be intact. The data of \
+            each table must be complete, and must decompress without errors. All rows of a table must have the same \
+            number of columns",
     facts: &[
         ("database", "name of the database"),
         ("server-version", "version of the server"),

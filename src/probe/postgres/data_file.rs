@@ -19,9 +19,9 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-data-file",
-    about: "reads `backup_label`, `tablespace_map`, `postgresql.conf`, `postgresql.auto.conf` or `pg_filenode.map` \
-            in a PostgreSQL data directory. These files show what the server needs to start, and a `[[checksums]]` \
-            rule then requires it",
+    about: "reads `backup_label`, `tablespace_map`, `postgresql.conf`, `postgresql.auto.conf` or `pg_filenode.map` in \
+            a PostgreSQL data directory. From these files, veritar learns which other files the server needs to \
+            start. A `[[checksums]]` rule then checks that they exist",
     ..ProbeKind::new(|input| {
         let path = input.path.to_vec();
         check_whole(input, move |bytes, result| check(&path, bytes, result))

@@ -13,9 +13,10 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-pages",
-    about: "checks each page of a PostgreSQL table or index against its checksum, if the server was stopped and has \
-            data checksums enabled. Only files with names like `16384` or `16384.1` are checked. A `[[checksums]]` \
-            rule uses their content to determine which files must exist",
+    about: "checks each page of a PostgreSQL table or index against its checksum. This requires a server that has \
+            data checksums enabled and was stopped for the backup. Only files with names like `16384` or `16384.1` \
+            are checked. The probe also reads the system tables, which list all databases and tables. A \
+            `[[checksums]]` rule then checks that the files of these databases and tables exist",
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
         let directory = parent_path(input.path).to_vec();
         Box::new(PagesProbe {

@@ -11,8 +11,8 @@ use crate::result::ProbeResult;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-rows",
     about: "checks the rows of a table in a dump written by `pg_dump --format tar` or `--format directory`. The rows \
-            must be complete up to the line `\\.` (with `--inserts`, up to the last statement), and must all have \
-            the same number of columns",
+            must end with the line `\\.`. In a dump written with `--inserts`, the last statement must be complete \
+            instead. All rows must have the same number of columns",
     ..ProbeKind::new(|_| Box::new(RowsProbe::default()))
 };
 

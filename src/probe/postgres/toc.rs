@@ -20,7 +20,7 @@ use crate::result::ProbeResult;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-toc",
     about: "checks the table of contents of a dump written by `pg_dump --format tar`. A `[[checksums]]` rule then \
-            requires the data files that it lists",
+            checks that the listed data files exist",
     facts: &[
         ("database", "name of the database"),
         ("server-version", "version of the server"),
@@ -57,7 +57,7 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
 pub(crate) static LARGE_OBJECTS: ProbeKind = ProbeKind {
     name: "postgres-large-objects",
     about: "checks a list of large objects in a dump written by `pg_dump --format tar`. A `[[checksums]]` rule then \
-            requires the files that it lists",
+            checks that the listed files exist",
     ..ProbeKind::new(|input| {
         let directory = directory_prefix(input.path);
         check_whole(input, move |bytes, result| check_large_objects(&directory, bytes, result))

@@ -15,8 +15,9 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-id-blob",
-    about: "checks the size and path of a blob that DTR stores by ID, and its content if it is an image layer. The \
-            digest of the blob is only recorded in the metadata backup",
+    about: "checks the size and path of a blob that DTR stores under an ID instead of its digest. If the blob is an \
+            image layer, the probe also checks its content. The probe cannot check the digest, because only the \
+            metadata backup contains it",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(IdBlobProbe::new(input)))
 };

@@ -18,8 +18,9 @@ const LINK_BYTES: usize = 71;
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-link",
-    about: "checks a registry link file. It must contain only the digest that is in its path, and the blob must \
-            exist. The directory of a tag must contain a link to the tag's manifest",
+    about: "checks a registry link file. The file must contain only a digest, and the blob with that digest must \
+            exist. If the path of the file includes a digest, the two must be equal. The directory of a tag must \
+            contain a link to the tag's manifest",
     ..ProbeKind::new(|input| Box::new(LinkProbe::new(input)))
 };
 

@@ -42,15 +42,15 @@ pub(crate) use utf8::Utf8Check;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "sql-dump",
     about: "checks an SQL dump written by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or \
-            sqlite3. The dump must be complete up to the program's end marker, and all rows of a table must have \
-            the same number of columns. SQL dumps have no checksum, so changed values are not detected",
+            sqlite3. The dump must end with the end marker of its program. All rows of a table must have the same \
+            number of columns. SQL dumps have no checksum, so changed values are not detected",
     settings: &[
         (
             "end-marker",
-            "`none` is for programs such as mydumper, which write no end marker and may write empty files for empty \
-             tables",
+            "`none` accepts a dump without an end marker, and also an empty file. Use it for programs such as \
+             mydumper",
         ),
-        ("database", "name of a database that a dump written by `pg_dumpall` must contain"),
+        ("database", "name of a database that must be in the dump; for dumps written by `pg_dumpall`"),
     ],
     facts: &[
         ("program", "the program that wrote the dump, such as `pg_dump`; missing if it is unknown"),
