@@ -536,9 +536,12 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) ->
 /// # Errors
 /// The output could not be written.
 pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
-    let effect = match code.on_error {
-        OnError::Fail => "the archive fails (exit code 1)",
-        OnError::Inconclusive => "the verdict is inconclusive (exit code 3)",
+    let effect = match (code.area(), code.on_error) {
+        ("audit", OnError::Fail) => "the cluster is not ready (exit code 1)",
+        ("audit", OnError::Inconclusive) => "the audit is undecided (exit code 3)",
+        ("rehearse", OnError::Fail) => "the rehearsal fails (exit code 1)",
+        (_, OnError::Fail) => "the archive fails (exit code 1)",
+        (_, OnError::Inconclusive) => "the verdict is inconclusive (exit code 3)",
     };
     let fixed = if code.is_fixed() { "; the severity cannot be lowered" } else { "" };
     writeln!(out, "{}: {}\n", code.id, code.title)?;

@@ -312,7 +312,7 @@ impl AnomalyKind {
 }
 
 /// The advice for an archive that continues in another volume.
-const NEXT_VOLUME: &str = "check all volumes together with `veritar list FIRST NEXT…` or `tar --list --multi-volume \
+const NEXT_VOLUME: &str = "check all volumes together with `veritar list FIRST --volumes NEXT` or `tar --list --multi-volume \
                            --file=FIRST --file=NEXT`";
 
 /// The advice for a member that is too large for its header.

@@ -92,7 +92,9 @@ pub fn write_audit_with(
     }
     match &audit.sets[..] {
         [set] if is_terminal && set.verdict == audit.verdict => {
-            let age = describe_age(set, audit, records).map(|age| format!(": {age}")).unwrap_or_default();
+            // After any other verdict, the age would read like its reason.
+            let age = if audit.verdict == Readiness::Ready { describe_age(set, audit, records) } else { None };
+            let age = age.map(|age| format!(": {age}")).unwrap_or_default();
             out.headline("", &format!("{} 1 cluster{age}", styled(audit.verdict)))
         }
         _ => out.headline("", &total),

@@ -108,7 +108,10 @@ fn parts_that_passed_can_be_restored_without_the_others() {
     assert_eq!(set["to_restore"].as_array().unwrap().len(), 1, "{set:#}");
     assert_eq!(set["steps"], json!([]), "{set:#}");
     let loss = set["losses"][1].as_str().unwrap();
-    assert!(loss.starts_with("UCP: everything") && loss.contains("./ucp.tgz, cannot be used: 0 bytes"), "{loss}");
+    assert!(
+        loss.starts_with("UCP: everything") && loss.contains("./ucp.tgz, cannot be used: the file is empty"),
+        "{loss}"
+    );
 }
 
 /// A registry that stopped does not send the rest of the cluster back in time.

@@ -541,7 +541,7 @@ fn layers_are_listed_with_their_details() {
     assert_eq!((&inner["members"], &inner["end_marker"]), (&27.into(), &"whole".into()));
     let ratio = middle["output_bytes"].as_f64().unwrap() / middle["input_bytes"].as_f64().unwrap();
     assert!((middle["ratio"].as_f64().unwrap() - ratio).abs() < 0.01);
-    for word in ["0 openpgp: verified, encrypted", "AES-128", "1 gzip: verified", "2 tar: 27 members", "1024, whole"] {
+    for word in ["0 openpgp: verified, encrypted", "AES-128", "1 gzip: verified", "2 tar: 27 members", "1024, intact"] {
         assert!(shown.contains(word), "{word} is not in {shown}");
     }
 

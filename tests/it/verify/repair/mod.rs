@@ -103,7 +103,7 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
         folder.shell(&format!("cat tar | {} > whole", write.replace("GPG", GPG)));
         damage(&folder, &folder.read("whole"), 1024, &[0; 512]);
         let (code, text) = folder.run(REPAIR);
-        assert!(code == 1 && text.starts_with("SALVAGED") && text.contains("has no errors"), "{write}: {text}");
+        assert!(code == 1 && text.starts_with("SALVAGED") && text.contains("is readable"), "{write}: {text}");
         folder.shell(&format!("bash -o pipefail -c 'cat new | {} | tar -x -C out'", read.replace("GPG", GPG)));
         let found = check_list(&folder, &digests);
         assert!(found.0 >= right && found.1 >= proved, "{write}: {found:?}\n{text}");
