@@ -1,5 +1,5 @@
-//! What `veritar backup swarm` leaves behind if the target is full or read-only, as `docs/backup-reference.md` says. Each run has
-//! its own mount namespace, so these tests need root.
+//! What `veritar backup swarm` leaves behind if the target is full or read-only, as `docs/backup-reference.md` says.
+//! Each run has its own mount namespace, so these tests need root.
 
 use std::process::{Command, Output};
 

@@ -1,6 +1,5 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
-mod command;
 mod similar_paths;
 mod terminal_guard;
 
@@ -19,11 +18,11 @@ use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CharsetArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
+use crate::cli::read::cat_command::print_extraction;
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-pub(super) use command::{cat_command, quoted_member};
 use similar_paths::SimilarPaths;
 use terminal_guard::{TerminalGuard, output_error};
 
@@ -130,7 +129,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         && is_tar
         && args.reading.inside.is_empty()
     {
-        command::print_extraction(args, &directory);
+        print_extraction(&args.archive, &args.volumes, &args.reading, &directory);
     }
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
 }

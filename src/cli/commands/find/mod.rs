@@ -15,12 +15,12 @@ use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
 use veritar_verify::{NamePattern, Progress};
 
-use super::cat::{cat_command, quoted_member};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
+use crate::cli::read::cat_command::{cat_command, quoted_member};
 use crate::cli::read::inspect::{self, ArchiveCount, Unreported};
 use crate::cli::read::member_source::{MemberSource, SourceKind};
 use crate::cli::read::{charset, search};

@@ -4,7 +4,6 @@ use veritar_core::{escaped_message, shell_quoted};
 use veritar_io::ArchivePath;
 use veritar_report::listed_name;
 
-use super::Cat;
 use crate::cli::args::ReadArgs;
 use crate::cli::terminal::output;
 
@@ -26,11 +25,11 @@ pub(crate) fn quoted_member(path: &[u8]) -> String {
 }
 
 /// Tells the user how to extract the directory that is stored as `path`.
-pub(super) fn print_extraction(args: &Cat, path: &[u8]) {
-    let mut command = cat_command(&args.archive, &args.reading);
-    if !args.volumes.is_empty() {
+pub(crate) fn print_extraction(archive: &ArchivePath, volumes: &[ArchivePath], reading: &ReadArgs, path: &[u8]) {
+    let mut command = cat_command(archive, reading);
+    if !volumes.is_empty() {
         command.push_str(" --volumes");
-        command.extend(args.volumes.iter().map(|volume| format!(" {}", quoted(&volume.name()))));
+        command.extend(volumes.iter().map(|volume| format!(" {}", quoted(&volume.name()))));
     }
     let path = path.strip_suffix(b"/").filter(|path| !path.is_empty()).unwrap_or(path);
     output::print_note("extract it with tar, and check the exit code of veritar too (`set -o pipefail`):");
