@@ -376,14 +376,16 @@ function advice(groups) {
   const step = (group) => element("li", {},
     element("strong", {}, sentence(group.findings[0].message)), archiveOf(group.findings[0]),
     group.findings.length > 1 && ` (and ${group.findings.length - 1} more)`, element("div", {}, sentence(group.help)));
-  // One step is enough for an archive: another copy of it has the same findings no more.
+  // One step is enough for an archive, because another copy of it will not have the same findings.
   const started = new Set();
-  const isNew = ({ findings }) => {
-    const archives = findings.map((finding) => finding.archive ?? finding).filter((archive) => !started.has(archive));
-    archives.forEach((archive) => started.add(archive));
-    return archives.length > 0;
+  const withNewArchives = (group) => {
+    const archiveOrFinding = (finding) => finding.archive ?? finding;
+    const findings = group.findings.filter((finding) => !started.has(archiveOrFinding(finding)));
+    findings.forEach((finding) => started.add(archiveOrFinding(finding)));
+    return { ...group, findings };
   };
-  const steps = (errors.length > 0 || isGood ? errors : warnings).filter(isNew).slice(0, 3).map(step);
+  const problems = (errors.length > 0 || isGood ? errors : warnings).map(withNewArchives);
+  const steps = problems.filter((group) => group.findings.length > 0).slice(0, 3).map(step);
   return [
     isGood && report.sets && groups.length === 1 &&
       element("p", {}, `The backups are from ${minute(Math.min(...timesOf(groups[0].parts)))}; they do not contain later changes. `,

@@ -9,6 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::support::shell::Shell;
 use crate::support::{corpus, launch, program};
 
 /// Runs a script if it is not escaped, or hides the rest of the page.
@@ -177,4 +178,20 @@ fn a_page_does_not_list_the_blobs_of_a_registry() {
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
     assert!(read("all.json").contains(r#""blobs":"#));
     assert!(!read("page.html").contains(r#""blobs":"#));
+}
+
+#[test]
+fn failures_come_first_and_dates_come_from_names() {
+    if !program("failures_come_first_and_dates_come_from_names", "chromium") {
+        return;
+    }
+    // The inconclusive archive is the older one, and both files were written just now.
+    let shell = Shell::new("seq 9000 > data; tar -czf app-2020-01-02.tgz data; head -c 900 app-*.tgz > app-2020-01-03.tgz");
+    shell.run("veritar verify . --report html=page.html");
+    let directory = tempfile::tempdir().unwrap();
+    let page = directory.path().join("page.html");
+    std::fs::write(&page, shell.read("page.html")).unwrap();
+
+    let found = problems(&page, include_str!("order.js"));
+    assert!(found.is_empty(), "{found:#?}");
 }
