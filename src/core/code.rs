@@ -244,7 +244,7 @@ codes! {
         "Look up the member's name with `veritar list`.";
     NESTED_TWICE = "nested/member-twice", Error, Fail,
         "member given with `--inside` is replaced by a later member",
-        "Several members are extracted to the same path. veritar read the first one, but a restore keeps the last one. The later member can have a different name, and still overwrite the first through a link.",
+        "Several members are extracted to the same path. veritar read the first one, but a restore keeps the last one. Their names may differ, because a link can lead two names to the same path.",
         "Extract the archive into an empty directory, and verify the file there. Then find out why the file was stored more than once.";
     NESTED_INCOMPLETE = "nested/incomplete", Error, Fail,
         "inner archive is incomplete",
@@ -312,7 +312,7 @@ codes! {
         "Compare the file with another copy, or check that the content is complete.";
     COMPRESSED_PADDING = "compressed/padding", Info, Fail,
         "zero padding after the compressed data",
-        "Tapes and block devices pad data to their block size, and xz allows padding. Some decompressors, such as lz4, write all data but then exit with an error because of the zeros. For their formats, the finding is a warning.",
+        "Tapes and block devices pad data to their block size, and xz allows padding. Some decompressors, such as lz4, write all data but then exit with an error because of the zeros. If the archive needs such a decompressor, the finding is a warning.",
         "No action is needed unless a script relies on the decompressor's exit code. In that case, cut off the zeros: `head -c OFFSET ARCHIVE > FILE`.";
     COMPRESSED_MEMBERS = "compressed/members", Info, Fail,
         "several compressed streams",
@@ -338,7 +338,7 @@ codes! {
         "Give the passphrase with `--passphrase-file`, `--passphrase-fd` or `--passphrase-command`, or run veritar in a terminal to be asked for it.";
     OPENPGP_PASSPHRASE_WRONG = "openpgp/passphrase-wrong", Error, Inconclusive,
         "wrong passphrase",
-        "The content was not checked, and this passphrase cannot restore the backup. Extra spaces, quotes or newlines in a passphrase file can cause this. So can a different text encoding; a passphrase that was typed in a terminal is in UTF-8.",
+        "The content was not checked, and this passphrase cannot restore the backup. Extra spaces, quotes or newlines in a passphrase file can cause this. The file may also have the wrong encoding. If the passphrase was originally typed in a terminal, save the file as UTF-8.",
         "Use the passphrase that was current when the backup ran. To try several, repeat `--passphrase-file`.";
     OPENPGP_KEY_MISSING = "openpgp/key-missing", Error, Inconclusive,
         "archive is encrypted to a key that was not given",
@@ -651,7 +651,7 @@ codes! {
         "Keep a digest of the archive, or compress it with a checksum.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
-        "cpio programs stop after the first archive. Linux extracts all archives in an initramfs, and veritar also reads all of them.",
+        "cpio programs stop after the first archive. Linux extracts all archives in an initramfs, and veritar also reads all of them. For the variants binary and odc, the finding is a warning.",
         "No action is needed for an initramfs. Otherwise, split the file at the reported offset to extract each part.";
     CPIO_ZEROS = "cpio/zeros", Warning, Fail,
         "long run of zeros between or after cpio archives",
@@ -699,7 +699,7 @@ codes! {
         "No action is needed if you restore to the original location. Otherwise, extract into an empty directory, and extract no other archive there.";
     ENTRY_LINK_LOOP = "entry/link-loop", Warning, Fail,
         "symbolic links form a loop or a chain that is too long",
-        "Nothing can be opened through these links. A program that checks paths may give up on the links and treat them as safe. If a member's path leads through them, veritar cannot tell where the member would be written. The finding is then an error.",
+        "Nothing can be opened through these links. A program that checks for unsafe paths may stop following such a chain, and wrongly accept the path. If a member's path leads through them, veritar cannot tell where the member would be written. The finding is then an error.",
         "Find out how the links were created.";
     ENTRY_HARDLINK = "entry/hardlink-target", Error, Fail,
         "hard link to a missing file",
@@ -719,7 +719,7 @@ codes! {
         "No action is needed unless you restore on Windows.";
     ENTRY_SPECIAL = "entry/special-file", Warning, Fail,
         "archive contains device files",
-        "A restore as root creates the devices, and any user who can open a block device can read and write its disk. Pipes cause only a note. So do whiteouts (device 0/0), which mark deleted files in an overlay file system.",
+        "A restore as root creates the devices, and any user who can open a block device can read and write its disk. For pipes and whiteouts, the finding is only a note. A whiteout is the device 0/0, which marks a deleted file in an overlay file system.",
         "No action is needed for a full system backup. Otherwise, find out where the device files come from.";
     ENTRY_SET_ID = "entry/set-id", Warning, Fail,
         "setuid or setgid files",
@@ -950,7 +950,7 @@ codes! {
         "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
     JSON_UNFIT = "json/unfit-value", Warning, Fail,
         "JSON value has an unexpected type",
-        "References and facts that depend on this value were not checked.",
+        "A rule reads this value, for example as a version or as the name of another member. The checks that need the value were skipped.",
         "Inspect the member with `veritar cat`. If it is correct, change the rule to select the right value.";
     INSPECT_MALFORMED = "inspect/malformed", Error, Fail,
         "invalid `docker inspect` output",
@@ -1026,7 +1026,7 @@ codes! {
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd numbers all changes, and some of these revision numbers are missing from the snapshot. veritar has ruled out compaction as the cause. However, a store that was migrated from etcd 2 has such gaps until its first compaction. Two kinds of loss leave no gap and are not detected: the latest changes, and keys that have not changed since the last compaction.",
+        "A restore will succeed, but keys will be missing or outdated. etcd numbers all changes, and some of these revision numbers are missing from the snapshot. Compaction did not cause these gaps. They can be harmless if the store was migrated from etcd 2 and has not been compacted since. This check cannot detect the loss of the latest changes, or of keys that have not changed since the last compaction, because neither leaves a gap.",
         "Use another backup, or take another snapshot if the source still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
@@ -1058,7 +1058,7 @@ codes! {
         "Get an intact copy of the archive. If you know that the files are good, you can create the list again.";
     CHECKSUM_NOT_COMPARED = "checksum/not-compared", Error, Inconclusive,
         "listed files were not compared with their checksums",
-        "Damage to these files may go unnoticed. A listed file can never be compared if its path points outside the archive.",
+        "Damage to these files may go unnoticed. If the list has a path that points outside the archive, veritar has no way to check that file.",
         "Follow the advice in the message.";
     POSTGRES_WAL_MISSING = "postgres/wal-missing", Error, Fail,
         "WAL that the backup needs is missing",
@@ -1178,7 +1178,7 @@ codes! {
         "Use another backup. If there is none, compare the number of rows with the source.";
     SQLITE_LOG = "sqlite/write-ahead-log", Warning, Fail,
         "SQLite database has a write-ahead log next to it",
-        "The database is in use, or was copied while it was in use. The latest changes are in the file DATABASE-wal, which was not checked.",
+        "The database is in use, or was copied while it was in use. The latest changes are in the file DATABASE-wal. The message says so if veritar did not check them.",
         "Back up the database with `sqlite3 DATABASE \".backup FILE\"`, which includes the latest changes.";
     SQLITE_STALE_LOG = "sqlite/stale-log", Error, Fail,
         "SQLite write-ahead log is older than its database",
@@ -1266,7 +1266,7 @@ codes! {
         "In the rule file, extract the time from a member's name with a `[[capture]]` rule. Then set `max-age.time` to the name of the captured value. Alternatively, remove `max-age`.";
     RULE_SHRUNK = "rule/shrunk", Error, Fail,
         "archive is much smaller than the previous one",
-        "Data rarely shrinks between two backups, so part of it is probably missing. The finding is an error only if a rule sets `min-size-ratio`. Without such a rule, veritar warns if the archive has shrunk to less than half its previous size.",
+        "Data rarely shrinks between two backups, so part of it is probably missing. If a rule sets `min-size-ratio`, an archive below that ratio fails. Without such a rule, the finding is only a warning, and appears when the archive is less than half its previous size.",
         "Compare the two archives with `veritar diff`. If the new size is correct, use `--severity rule/shrunk=warning` once, or choose another archive with `--previous`.";
     // --- private keys ---
     KEY_EMPTY = "key/empty", Error, Fail,
@@ -1430,7 +1430,7 @@ codes! {
     AUDIT_OTHER_CLUSTER = "audit/other-cluster", Error, Fail,
         "a backup comes from another cluster",
         "The certificates, nodes and users of different clusters do not work together.",
-        "Find the backup of the right cluster. Each archive contains the ID of its cluster.";
+        "Find the backup of the right cluster. Swarm and UCP backups contain the ID of their cluster.";
     AUDIT_OTHER_REPLICA = "audit/other-replica", Warning, Fail,
         "metadata and images come from different DTR replicas",
         "Replicas only have the same images if they use shared storage.",
@@ -1475,7 +1475,7 @@ codes! {
         "Provide what the message asks for, or run the rehearsal on any other Linux machine.";
     REHEARSE_UNSUPPORTED = "rehearse/unsupported", Error, Inconclusive,
         "this kind of backup cannot be rehearsed",
-        "A rehearsal of this product would need its vendor's container images, which veritar does not run.",
+        "veritar has no way to restore this backup into a temporary server. For example, the restore may need the vendor's own programs.",
         "Restore the backup manually in a test environment. `veritar audit` prints the steps.";
     REHEARSE_UNSAFE_MEMBER = "rehearse/unsafe-member", Error, Fail,
         "a dangerous member was not extracted",

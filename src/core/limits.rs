@@ -100,7 +100,8 @@ limits! {
     /// Maximum number of regions with data in one sparse member. The Rust library tar-core has the same limit.
     sparse_regions: "sparse-regions" = 10_000;
     /// Maximum total size of the holes in sparse members that veritar hashes or writes as zeros. Hashing takes half a
-    /// second per gigabyte. If the holes are only needed for a digest, veritar omits that digest and reports a note.
+    /// second per gigabyte. If the limit is reached while veritar only computes a digest, it omits that digest, reports
+    /// a note and continues.
     hole_bytes: "hole-bytes" = 32 * GIB;
     /// Maximum length in bytes of a path that can be restored. A longer path causes the error `tar/long-path`. Linux
     /// allows 4 KiB (PATH_MAX), including the final NUL.
@@ -132,16 +133,16 @@ limits! {
     /// Extra decompressed bytes that all inner archives and image layers together may produce, on top of what `ratio`
     /// allows. If `ratio-after-bytes` is larger, veritar uses that value instead.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Number of inner archives, compressed members and image layers that veritar opens even in a tiny file. The
-    /// allowance grows with the size of the file.
+    /// Maximum number of inner archives, compressed members and image layers that veritar opens in a very small file. A
+    /// larger file may have more.
     inner_archives: "inner-archives" = 25_000;
     /// Extra space that salvaging may use in memory and `TMPDIR` together, on top of what `ratio` allows.
     temporary_bytes: "temporary-bytes" = GIB;
     /// Extra bytes that salvaging may decode while it searches for readable data. Failed attempts count too. The
     /// allowance grows with the size of the file, and with each gzip, bzip2 or xz frame that has a correct checksum.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
-    /// Extra size for a file that is repaired from PAR2 files. Normally, such a file is no larger than the damaged file
-    /// and the recovery data together. Only files with repeated blocks, such as zeros, need more.
+    /// A file that is repaired from PAR2 files is normally no larger than the damaged file and the recovery data
+    /// together. This limit says how much larger it may be. Only files with repeated blocks, such as zeros, need more.
     par2_growth_bytes: "par2-growth-bytes" = GIB;
     /// Maximum decompressed size of one layer. 0 means no limit.
     output_bytes: "output-bytes" = 0;
@@ -179,9 +180,8 @@ limits! {
     /// KiB pages, the default covers 64 GiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
     /// Maximum memory for applying SQLite logs to their databases. veritar keeps the changed pages of each log in
-    /// memory. It also keeps a database until its log appears in the archive, or a log until its database appears. A
-    /// log is normally no larger than 4 MiB. If `probe-bytes` is larger than this limit, veritar uses that value
-    /// instead.
+    /// memory. In an archive, it also keeps whichever of the two files comes first, until it reaches the other. A log
+    /// is normally no larger than 4 MiB. If `probe-bytes` is larger than this limit, veritar uses that value instead.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
     /// Maximum number of names and references that are remembered to detect missing members. Each takes about 50 bytes
     /// of memory. A registry needs about 25 of them for each image.

@@ -37,8 +37,8 @@ pub(crate) struct Audit {
     pub(crate) search: SearchArgs,
     /// Parts that each cluster must have
     ///
-    /// Separate several parts with commas. The order of the parts is swarm, ucp, dtr, images. By default, a part that
-    /// has a backup is required, and so are all parts before it.
+    /// Separate several parts with commas. By default, every part that has a backup is required, and so are the parts
+    /// that it builds on: images on dtr, dtr on ucp, and ucp on swarm.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = "Requirements", hide_short_help = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
@@ -93,7 +93,7 @@ pub(crate) struct Audit {
     /// week, unless it changes.
     #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, value_parser = path_parser())]
     pub(crate) results: Option<ArchivePath>,
-    /// Verify share N of M of the archives, such as 2/8
+    /// Verify the Nth of M shares of archives, such as 2/8
     ///
     /// The run verifies its own share first, then any archives that no other run has taken. It stores the results but
     /// gives no verdict; run with --merge to get one. The exit code is 0 even if archives are damaged, and 4 if an
@@ -150,7 +150,7 @@ pub(crate) struct Audit {
     pub(crate) no_steps: bool,
     /// Explain warnings, and list all ignored archives
     ///
-    /// Text that is not written to a terminal always contains these details.
+    /// These details are always included if the text report goes to a pipe or a file.
     #[arg(long, short)]
     pub(crate) verbose: bool,
     #[command(flatten)]

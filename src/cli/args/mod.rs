@@ -180,7 +180,8 @@ pub(crate) struct CheckArgs {
     ///
     /// Without this option, such an archive is inconclusive, because veritar cannot tell whether files are missing.
     /// Archives of known products are still checked against their rules, and an archive without any data still fails.
-    /// For `veritar verify`, setting the environment variable VERITAR_ALLOW_UNKNOWN to `true` has the same effect.
+    /// `veritar backup command` always behaves as if this option were given. For `veritar verify`, setting the
+    /// environment variable VERITAR_ALLOW_UNKNOWN to `true` has the same effect.
     #[arg(long, help_heading = "Checks")]
     pub(crate) allow_unknown: bool,
     /// Do not check the content of matching members (repeatable)

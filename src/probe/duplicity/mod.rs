@@ -33,8 +33,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             has the SHA-1 that its manifest states",
     settings: &[(
         "check",
-        "`files` replaces the checks of the reference rule with a different one. The newest chain must then contain \
-         at least one backed-up file",
+        "with `files`, the reference rule checks only that the newest chain contains at least one backed-up file. It \
+         then skips the checks described above",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))

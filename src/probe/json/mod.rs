@@ -53,8 +53,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ),
         (
             "size",
-            "pointer to a size in bytes. Use it with `defines` if the document describes another object, such as a \
-             blob. References that state a size must then match this size",
+            "pointer to the size in bytes of the object that the document describes, such as a blob. Use it with \
+             `defines`. If another member refers to the object and states a size, the two sizes must be equal",
         ),
         (
             "refers",
@@ -71,8 +71,9 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ),
         (
             "unless",
-            "pointers that make a reference optional. The referenced member may be missing if one of them has a value \
-             other than empty or false. These pointers start at the same place as `refers-size`",
+            "pointers to values that make a reference optional, such as `/deleted`. If one of these values is set, and \
+             is neither empty nor false, the referenced member may be missing. These pointers start at the same place \
+             as the pointer in `refers-size`",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),

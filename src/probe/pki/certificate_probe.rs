@@ -39,7 +39,7 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("encoding", "`PEM` or `DER`"),
         ("certificates", "number of certificates"),
         ("subject", "subject of each of the first 16 certificates, in order"),
-        ("common-name", "common name (CN) in the subject of the first certificate; programs use that certificate"),
+        ("common-name", "common name (CN) in the subject of the first certificate, which is the one that programs use"),
         ("organization", "organization (O) in the subject of the first certificate"),
         ("organizational-unit", "organizational unit (OU) in the subject of the first certificate"),
         ("issuer", "issuer of each certificate"),

@@ -21,8 +21,8 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-wal",
-    about: "checks a WAL segment of PostgreSQL. A `[[checksums]]` rule then checks that all segments that \
-            `backup_manifest` refers to exist and are valid",
+    about: "checks a WAL segment of PostgreSQL. `backup_manifest` says which segments a restore needs. A \
+            `[[checksums]]` rule checks that they exist and are valid",
     facts: &[
         ("start", "position of its first byte, such as `0/3000000`"),
         ("valid-to", "end of its last valid record"),

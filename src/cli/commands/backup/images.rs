@@ -34,7 +34,8 @@ pub(super) struct ImagesArgs {
     replica: Option<String>,
     /// Directory that contains docker/registry/v2
     ///
-    /// With --volume, veritar still reads this directory, but names the members so that they unpack into that volume.
+    /// If you also give --volume, veritar reads the images from this directory, but stores them under the paths that
+    /// they would have in that volume.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "replica")]
     directory: Option<PathBuf>,
     /// PersistentVolumeClaim with the images of MSR 3

@@ -31,8 +31,8 @@ pub(super) struct MsrArgs {
     ignore_scan_data: bool,
     /// PersistentVolumeClaim that contains the images
     ///
-    /// The images are not backed up, but the receipt records where they are stored. The default is the name of the
-    /// installation.
+    /// This command does not back up the images. It only records in the receipt where they are stored. By default, the
+    /// claim has the same name as the installation.
     #[arg(long, value_name = "NAME")]
     #[arg(hide_short_help = true)]
     claim: Option<String>,
