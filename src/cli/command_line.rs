@@ -32,16 +32,18 @@ pub(super) struct Args {
 pub(super) enum Command {
     /// Check archives for damage and for missing files
     ///
-    /// veritar reads each archive once. It decrypts and decompresses it, checks every checksum and header, and checks
-    /// the dumps and databases inside. If it recognises the product that made the backup, it also checks that all the
-    /// files needed for a restore are there.
+    /// veritar reads each archive once. It decrypts and decompresses the archive, and checks every checksum and header.
+    /// It also checks the dumps and databases in the archive. If veritar recognises the product that made the backup,
+    /// it also checks that all the files needed for a restore are there.
     ///
     /// A pass does not prove that a restore succeeds on a given machine.
     Verify(verify::Verify),
     /// Check whether a cluster can be restored from its backups
     ///
-    /// veritar verifies the archives in the given directories and sorts them by cluster. It then checks that the newest
-    /// backups of Swarm, UCP, DTR metadata and DTR images fit together, and prints the steps to restore them.
+    /// veritar verifies the archives in the given directories and groups them by cluster. A cluster has up to four
+    /// parts, each with its own backup: Swarm, UCP, DTR metadata and DTR images. veritar checks that the newest backups
+    /// of these parts fit together. For example, they must have been made at about the same time. veritar then prints
+    /// the steps to restore them.
     ///
     /// For backups that are not of a Docker cluster, use `veritar verify`.
     Audit(Box<Audit>),
@@ -55,54 +57,68 @@ pub(super) enum Command {
     Cat(cat::Cat),
     /// Repair a damaged archive, or salvage its readable files
     ///
-    /// veritar writes a new file and never changes the archive itself. It can restore the original exactly from PAR2
-    /// files, or if a single bit of a gzip file has flipped. Otherwise, the new archive contains all members that could
-    /// be read, including those after the damage. FILE.members.txt then lists which members are known to be intact.
+    /// veritar writes a new file, and never changes the damaged archive. It first tries to reconstruct the original
+    /// exactly. This is possible, for example, if the archive has PAR2 recovery files, or if a single bit of a gzip
+    /// file has flipped.
     ///
-    /// TMPDIR may need twice as much space as the unpacked content of the archive.
+    /// If that fails, veritar salvages the archive. The new file then contains all members that could be read,
+    /// including those after the damage. A second file, FILE.members.txt, says which members are known to be intact.
+    ///
+    /// Salvaging needs free space in TMPDIR, up to twice the size of the unpacked archive.
     Repair(repair::RepairArgs),
     /// Show what changed between two archives
     ///
-    /// Either side can also be a receipt (NAME.manifest.json), or a listing saved with `veritar list --format jsonl
-    /// --hash sha256`.
+    /// In place of either archive, you can give its receipt (NAME.manifest.json) or its listing. A listing is the saved
+    /// output of `veritar list --format jsonl --hash sha256`.
     Diff(diff::Diff),
     /// Find which archives contain a file, and when it changed
     ///
-    /// Archives are sorted by the date in their names. If a name has no date, the time of the newest member is used.
-    /// Saved listings can be searched in place of the archives.
+    /// veritar sorts the archives by the date in their file names. If a file name has no date, veritar uses the
+    /// modification time of the newest member. In place of an archive, you can also search its listing, which is the
+    /// saved output of `veritar list`.
     Find(find::FindArgs),
     /// List, write and test rules that say what a backup must contain
     Rules(rules::Rules),
     /// Make a backup, and publish it only if it passes verification
+    ///
+    /// veritar writes the archive under a temporary name, and verifies it at the same time. To publish the archive
+    /// means to give it its final name. veritar also writes a receipt, which is a JSON file with the digests of the
+    /// archive and its verdict.
     Backup(Box<backup::args::Backup>),
     /// Show when each backup last succeeded
     ///
-    /// This reads the receipts that `veritar backup` writes next to its archives. It does not read the archives.
+    /// This command reads only the receipts, which are the JSON files that `veritar backup` writes next to its
+    /// archives. It does not read the archives.
     Status(status::StatusArgs),
     /// Show, join or end the series of backups in a directory
     ///
-    /// A series is the sequence of archives that one backup job writes. Use this command after a machine was replaced
-    /// or renamed, or after its passphrase was changed.
+    /// A series is the sequence of archives that one backup job writes. Use this command after you have replaced or
+    /// renamed a machine, or changed the passphrase of a backup.
     Series(series::SeriesArgs),
     /// Delete old archives according to the --keep options
     ///
-    /// This does not run a backup.
+    /// Unlike `veritar backup`, which has the same --keep options, this command makes no new backup.
     Prune(prune::PruneArgs),
     /// Test a restore in temporary Docker engines on this machine
     ///
-    /// veritar restores the backups and compares the result with the archives. The engines have no network and cannot
-    /// start containers. Everything is removed afterwards. This command must run as root.
+    /// veritar restores the backups and compares the result with the archives. Afterwards, it removes the engines and
+    /// the restored data. This command must run as root.
+    ///
+    /// The engines have no network. By default, they cannot start containers, so the restored services do not run. With
+    /// --with-ucp, veritar does start containers, because it runs UCP's own restore.
     Rehearse(Box<rehearse::RehearseArgs>),
     /// Restore a cluster on this machine, step by step
     ///
-    /// This runs the steps that `veritar audit` prints, and asks for confirmation before each step that changes
-    /// something. The machine must not be part of a Swarm or have running containers. After an interruption, run
-    /// `veritar restore` again to continue. This command must run as root.
+    /// veritar runs the steps that `veritar audit` prints. It asks for confirmation before each step that changes
+    /// something. To continue after an interruption, run `veritar restore` again without a path.
+    ///
+    /// This command must run as root. It refuses to run on a machine that is part of a Swarm or has running containers.
     Restore(Box<restore::RestoreArgs>),
     /// Remove the autolock from a restored Swarm directory
     ///
-    /// `docker swarm init --force-new-cluster` does not accept a locked directory. Run this command while Docker is
-    /// stopped. It decrypts swarm-node.key, and keeps the locked file as swarm-node.key.locked.
+    /// To restore a Swarm, you need `docker swarm init --force-new-cluster`, which does not accept an autolocked
+    /// directory. Run `veritar unlock-swarm` first, while Docker is stopped. veritar decrypts swarm-node.key, and keeps
+    /// the locked file as swarm-node.key.locked.
     ///
     /// Until you turn autolock on again, anyone who can read the directory can read all secrets of the Swarm.
     UnlockSwarm(unlock_swarm::UnlockSwarm),
@@ -118,7 +134,7 @@ pub(super) enum Command {
     Completions(completions::Completions),
     /// Show or install the manual pages
     ///
-    /// If the output is not a terminal, the page is written as roff.
+    /// If the output goes to a file or a pipe, veritar writes the page in the roff format that `man` reads.
     Man(man::Man),
 }
 

@@ -92,108 +92,125 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
 limits! {
-    /// Maximum size of the extension headers (pax records, GNU long names) before one member. For comparison, Go's tar
-    /// reader allows 1 MiB for each header, and the Rust library tar-core allows 1 MiB in total.
+    /// Maximum total size of the extension headers of one member. These headers hold what does not fit in a normal tar
+    /// header, such as pax records and GNU long names. For comparison, Go's tar reader allows 1 MiB for each header,
+    /// and the Rust library tar-core allows 1 MiB in total.
     extension_bytes: "extension-bytes" = MIB;
-    /// Maximum number of extension headers before one member. The Rust library tar-core has the same limit.
+    /// Maximum number of extension headers of one member. The Rust library tar-core has the same limit.
     extension_headers: "extension-headers" = 16;
-    /// Maximum number of regions with data in one sparse member. The Rust library tar-core has the same limit.
+    /// Maximum number of data regions in one sparse member. A sparse member consists of data regions with holes between
+    /// them. The Rust library tar-core has the same limit.
     sparse_regions: "sparse-regions" = 10_000;
-    /// Maximum total size of the holes in sparse members that veritar hashes or writes as zeros. Hashing takes half a
-    /// second per gigabyte. If the limit is reached while veritar only computes a digest, it omits that digest, reports
-    /// a note and continues.
+    /// Maximum total size of the holes that veritar expands in sparse members. To hash or write a sparse member,
+    /// veritar must fill its holes with zeros. Hashing them takes half a second per gigabyte. If veritar needs the
+    /// zeros only for a digest, reaching this limit does not stop the check. veritar then omits that digest and reports
+    /// a note.
     hole_bytes: "hole-bytes" = 32 * GIB;
-    /// Maximum length in bytes of a path that can be restored. A longer path causes the error `tar/long-path`. Linux
-    /// allows 4 KiB (PATH_MAX), including the final NUL.
+    /// Maximum length in bytes of a path that can be restored. A longer path causes the error `tar/long-path`. The
+    /// default is the longest path that Linux allows: 4 KiB (PATH_MAX), less one byte for the final NUL.
     path_bytes_warn: "path-bytes-warn" = 4 * KIB - 1;
     /// Maximum length in bytes of a path that veritar reads.
     path_bytes: "path-bytes" = 64 * KIB;
-    /// Maximum number of components in a path. The tar library of Node.js has the same limit.
+    /// Maximum number of components in a path. For example, `a/b/c` has three. The tar library of Node.js has the same
+    /// limit.
     path_depth: "path-depth" = 1_024;
-    /// Maximum number of compression and encryption layers around one archive.
+    /// Maximum number of compression and encryption layers around one archive. For example, a `.tar.gz.gpg` file has
+    /// two.
     layers: "layers" = 4;
-    /// Maximum depth to which archives inside archives are read.
+    /// Maximum number of levels of inner archives that veritar reads. An inner archive is an archive that is a member
+    /// of another archive.
     nested_archives: "nested-archives" = 4;
-    /// Maximum nesting depth of the packets in one OpenPGP message. gpg and Sequoia allow more, but backups do not need
-    /// it.
+    /// Maximum nesting depth of the packets in one OpenPGP message. gpg and the OpenPGP library Sequoia allow deeper
+    /// nesting, but backups do not need it.
     openpgp_nesting: "openpgp-nesting" = 4;
-    /// Maximum number of session-key packets in one OpenPGP message. A message has one for each passphrase or
-    /// recipient. Trying one can take a third of a second.
+    /// Maximum number of session-key packets in one OpenPGP message. A message has one such packet for each passphrase
+    /// or recipient. An attempt to decrypt one packet can take a third of a second.
     openpgp_session_keys: "openpgp-session-keys" = 64;
     /// Maximum size of an OpenPGP packet that is held in memory, such as a session key or a signature.
     openpgp_packet_bytes: "openpgp-packet-bytes" = MIB;
-    /// Maximum size of one chunk in an OpenPGP message that uses AEAD encryption. A chunk is held in memory until it is
-    /// authenticated. RFC 9580 allows only 4 MiB, but GnuPG has been able to write larger chunks.
+    /// Maximum size of one chunk in an OpenPGP message with authenticated encryption (AEAD). veritar holds each chunk
+    /// in memory until it has checked the integrity of that chunk. RFC 9580 allows only 4 MiB, but GnuPG has been able
+    /// to write larger chunks.
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
-    /// Maximum compression ratio, in decompressed bytes per compressed byte. 0 means no limit.
+    /// Maximum compression ratio. By default, each compressed byte may expand to 1,000 bytes. 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Extra decompressed bytes that one layer may produce, on top of what `ratio` allows. Zeros count at 1/32 of their
-    /// size, so the default allows 32 GiB of zeros.
+    /// Number of bytes that one compression layer may produce in addition to those that `ratio` allows. For this limit,
+    /// 32 zeros count as one byte. The default therefore allows 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Extra decompressed bytes that all inner archives and image layers together may produce, on top of what `ratio`
-    /// allows. If `ratio-after-bytes` is larger, veritar uses that value instead.
+    /// Number of decompressed bytes that the inner archives and image layers of a file may produce in addition to those
+    /// that `ratio` allows. All of them share this amount. If you set `ratio-after-bytes` higher than this limit, this
+    /// limit rises to the same value.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Maximum number of inner archives, compressed members and image layers that veritar opens in a very small file. A
-    /// larger file may have more.
+    /// Number of inner archives, compressed members and image layers that veritar opens in a file of any size. For
+    /// every 4 bytes that veritar has read from the file, it may open one more.
     inner_archives: "inner-archives" = 25_000;
-    /// Extra space that salvaging may use in memory and `TMPDIR` together, on top of what `ratio` allows.
+    /// Space that salvaging may use in addition to the space that `ratio` allows for the file. Memory and the files in
+    /// `TMPDIR` count together.
     temporary_bytes: "temporary-bytes" = GIB;
-    /// Extra bytes that salvaging may decode while it searches for readable data. Failed attempts count too. The
-    /// allowance grows with the size of the file, and with each gzip, bzip2 or xz frame that has a correct checksum.
+    /// Number of bytes that salvaging may decode while it searches a damaged file for readable data. Failed attempts
+    /// count too. veritar adds to this amount according to the size of the file. It adds more for each gzip, bzip2 or
+    /// xz frame that turns out to have a correct checksum.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
-    /// A file that is repaired from PAR2 files is normally no larger than the damaged file and the recovery data
-    /// together. This limit says how much larger it may be. Only files with repeated blocks, such as zeros, need more.
+    /// Limits the size of a file that is repaired from PAR2 files. Normally, the repaired file is no larger than the
+    /// damaged file and the recovery data together. It may exceed that size by this many bytes. Only files with
+    /// repeated blocks, such as zeros, need the extra bytes.
     par2_growth_bytes: "par2-growth-bytes" = GIB;
     /// Maximum decompressed size of one layer. 0 means no limit.
     output_bytes: "output-bytes" = 0;
     /// Maximum memory for the window (dictionary) of an xz, lzip or zstd decoder. Files written by `xz -9` need 64 MiB.
-    /// The zstd program also has a limit of 128 MiB.
+    /// The zstd program has the same default limit as veritar.
     decoder_memory: "decoder-memory" = 128 * MIB;
-    /// Maximum number of findings that are listed for each code and severity. Further findings are only counted. This
-    /// does not change the verdict.
+    /// Maximum number of findings with the same code and severity that a report lists. The report only counts any
+    /// further ones. Reaching this limit does not change the verdict.
     findings_per_code: "findings-per-code" = 100;
-    /// Maximum number of paths that are remembered to detect duplicate members.
+    /// Maximum number of paths that veritar remembers. It needs them to detect two members with the same path.
     unique_paths: "unique-paths" = 16 * MIB;
-    /// Maximum memory for remembering symbolic links. veritar needs them to detect members that are written through a
-    /// link.
+    /// Maximum memory for remembering symbolic links. veritar needs them to detect members that would be extracted
+    /// through a link, and so end up somewhere else.
     symlink_bytes: "symlink-bytes" = 64 * MIB;
-    /// Maximum memory for remembering the names in a cpio archive. veritar needs them to resolve hard links. Each name
-    /// takes 256 bytes plus the length of its path.
+    /// Maximum memory for remembering the names in a cpio archive. veritar needs the names to resolve hard links. Each
+    /// name takes 256 bytes plus the length of its path.
     hard_link_bytes: "hard-link-bytes" = 256 * MIB;
     /// Maximum number of symbolic links that are followed for one path. A longer chain is reported as
     /// `entry/link-loop`. Linux has the same limit.
     symlink_steps: "symlink-steps" = 40;
-    /// Maximum size of a member that must be held in memory to be checked, such as a PEM or JSON file.
+    /// Maximum size of a member that veritar holds in memory to check it. Only some formats need this, such as PEM and
+    /// JSON.
     probe_bytes: "probe-bytes" = 16 * MIB;
-    /// Maximum memory for encrypted Raft data that comes before its key in the archive. If this memory is full, veritar
-    /// keeps only the start of large records, which is enough to test the key. If it is still full, veritar drops the
-    /// oldest log entries.
+    /// Maximum memory for the encrypted Raft log of a Swarm. The log may come before its key in the archive, so veritar
+    /// keeps the log in memory until it reaches the key. At this limit, veritar keeps only the start of each large
+    /// record, which is enough to test the key. If that does not free enough memory, veritar drops the oldest log
+    /// entries.
     raft_held_bytes: "raft-held-bytes" = 32 * MIB;
     /// Maximum number of pages that are checked in a bbolt database, such as an etcd snapshot. Each page takes 100
-    /// bytes of memory. With 4 KiB pages, the default covers 16 GiB, twice the largest size that etcd recommends. The
-    /// number of references between pages is limited to eight times this value.
+    /// bytes of memory. With 4 KiB pages, the default is enough for a database of 16 GiB. That is twice the largest
+    /// size that etcd recommends. This limit also sets the maximum number of references between pages, which is eight
+    /// times as high.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
-    /// Maximum number of pages of a bbolt database that may overlap at one position. Overlaps occur when new pages
-    /// reuse the space of free ones.
+    /// Maximum number of pages of a bbolt database that may overlap at one position. One page can span several blocks
+    /// of the file. A new page can therefore overlap an old, free page whose space it reuses.
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Maximum number of pages that are checked in an SQLite database. Each page takes about 60 bytes of memory. With 4
-    /// KiB pages, the default covers 64 GiB.
+    /// KiB pages, the default is enough for a database of 64 GiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
     /// Maximum memory for applying SQLite logs to their databases. veritar keeps the changed pages of each log in
-    /// memory. In an archive, it also keeps whichever of the two files comes first, until it reaches the other. A log
-    /// is normally no larger than 4 MiB. If `probe-bytes` is larger than this limit, veritar uses that value instead.
+    /// memory. A log is normally no larger than 4 MiB. In an archive, a database and its log are separate members.
+    /// veritar therefore also keeps the earlier member in memory until it reaches the later one. If you set
+    /// `probe-bytes` higher than this limit, this limit rises to the same value.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
-    /// Maximum number of names and references that are remembered to detect missing members. Each takes about 50 bytes
-    /// of memory. A registry needs about 25 of them for each image.
+    /// Maximum number of names and references that veritar remembers. It needs them to detect that one member refers to
+    /// another that is missing. Each name or reference takes about 50 bytes of memory. The backup of a registry has
+    /// about 25 for each image.
     references: "references" = 16 * MIB;
-    /// Maximum total size of the image layers that veritar unpacks in the backup of a registry. The remaining layers
-    /// are only compared with their digests. This causes a note, and does not change the verdict.
+    /// Maximum total size of the image layers that veritar unpacks in the backup of a registry. Beyond this size,
+    /// veritar only compares the image layers with their digests. It reports this in a note, and the verdict does not
+    /// change.
     layer_bytes: "layer-bytes" = 10_000_000_000;
-    /// Maximum number of numbered members, such as table rows, that are tracked to detect gaps. Each takes one bit of
-    /// memory.
+    /// Maximum number of members that veritar tracks to detect gaps in a numbered sequence, such as table rows in files
+    /// named `1`, `2` and `3`. Each member takes one bit of memory.
     group_numbers: "group-numbers" = 64 * MIB;
-    /// Maximum number of directories in one archive that are checked as possible backups of a product. Those with the
-    /// shortest paths are checked first.
+    /// Maximum number of roots that veritar checks in one archive. A root is a directory that may contain the backup of
+    /// a product, such as `var/lib/docker/swarm`. veritar prefers the roots with the shortest paths.
     roots: "roots" = 4 * KIB;
     /// Maximum number of keys, certificates and log files that veritar remembers in order to compare them with each
     /// other.
@@ -203,16 +220,18 @@ limits! {
     checksum_bytes: "checksum-bytes" = 256 * MIB;
     /// Maximum number of certificates in one member. For comparison, the bundle of all public CAs has 150.
     certificates: "certificates" = 256;
-    /// Maximum memory for the members that `diff` compares or `find` matches. Each takes about 110 bytes plus the
-    /// length of its path.
+    /// Maximum memory for remembering the members that `veritar diff` compares, or that `veritar find` has found. Each
+    /// member takes about 110 bytes plus the length of its path.
     compared_bytes: "compared-bytes" = GIB;
-    /// Maximum memory for `rules init`. Each member takes 256 bytes plus the length of its path.
+    /// Maximum memory for the members that `veritar rules init` remembers while it drafts rules. Each member takes 256
+    /// bytes plus the length of its path.
     draft_bytes: "draft-bytes" = 256 * MIB;
     /// Maximum size of a rule file.
     rule_file_bytes: "rule-file-bytes" = MIB;
-    /// Maximum number of members that `rehearse` extracts. A registry has about ten for each image.
+    /// Maximum number of members that `veritar rehearse` extracts. The backup of a registry has about ten members for
+    /// each image.
     extracted_members: "extracted-members" = 16 * MIB;
-    /// Maximum number of bytes that `rehearse` extracts. 0 means that only the free space limits it.
+    /// Maximum number of bytes that `veritar rehearse` extracts. With 0, the only limit is the free disk space.
     extracted_bytes: "extracted-bytes" = 0;
     /// Maximum memory for deriving a key from a passphrase with Argon2. The OpenPGP library rPGP has the same limit.
     argon2_bytes: "argon2-bytes" = 2 * GIB;

@@ -14,7 +14,7 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "digest",
     about: "records the path and the SHA-256 of a file. Other members can then refer to the file by its path, or as \
-            `sha256:…`. If the file is named after a SHA-256, its content must have that SHA-256",
+            `sha256:…`. If the name of the file is a SHA-256 digest, the content must have that digest",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(DigestProbe::new(input)))
 };

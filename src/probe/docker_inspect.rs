@@ -12,14 +12,17 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "docker-inspect",
-    about: "checks the output of `docker inspect` for one container. It must be valid JSON, and describe the \
-            container that the file is named after",
+    about: "checks a file with the output of `docker inspect` for one container. The file must be valid JSON. The \
+            name of the container must match the name of the file",
     facts: &[
         ("container", "container name"),
         ("image", "image of the container"),
         ("version", "UCP version, from the label `com.docker.ucp.version`"),
         ("instance", "cluster ID, from the label `com.docker.ucp.InstanceID`"),
-        ("advertise-address", "address or host name that the container advertises in its arguments or environment"),
+        (
+            "advertise-address",
+            "address or host name at which other nodes reach the container, as given in its arguments or environment",
+        ),
     ],
     ..ProbeKind::new(|input| {
         let container = expected_container(input);

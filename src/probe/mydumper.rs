@@ -17,12 +17,14 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "mydumper-file",
-    about: "checks a file written by mydumper. With a [reference rule](#checks-across-members), it also checks that \
-            no files are missing. Each table that has rows must have a schema file. Each table that the file \
-            `metadata` lists must have its files",
+    about: "checks a file written by mydumper, a backup program for MySQL. With a [reference \
+            rule](#checks-across-members), the probe also checks that no files are missing. If there is a file with \
+            the rows of a table, the schema file of that table must exist too. If the file `metadata` lists a table, \
+            the files of that table must exist",
     facts: &[(
         "table-list",
-        "`yes` if the file `metadata` lists the tables, otherwise `no`; only reported for that file",
+        "`yes` if the file `metadata` lists the tables, and `no` if it does not. The probe reports this fact only for \
+         the file `metadata`",
     )],
     ..ProbeKind::new(|input| {
         let directory = parent_path(input.path).to_vec();

@@ -13,14 +13,17 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-state",
-    about: "reads `docker-state.json` (the addresses of a Swarm node) or `state.json` (the managers that the node \
-            knows)",
+    about: "reads one of the two state files of a Swarm node. `docker-state.json` contains the addresses of the node. \
+            `state.json` lists the managers that the node knows",
     facts: &[
-        ("advertise-address", "address that other nodes use; a restored node needs the same one"),
+        ("advertise-address", "address at which other nodes reach this node; a restored node needs the same address"),
         ("listen-address", "address that the node listens on"),
         ("local-address", "address of the machine"),
         ("data-path-address", "address for overlay network traffic, if set"),
-        ("remote-address", "manager through which the node joined; none on the first node"),
+        (
+            "remote-address",
+            "address of the manager through which the node joined; missing on the node that created the Swarm",
+        ),
         ("managers", "number of known managers"),
         ("manager", "node ID of each known manager"),
     ],

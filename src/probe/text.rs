@@ -8,16 +8,17 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "text",
-    about: "checks a text file. It must be valid UTF-8 or ASCII, and contain no control characters other than tab, \
-            CR and LF",
+    about: "checks a text file. The file must be valid UTF-8 or ASCII. The only control characters that it may \
+            contain are tab, CR and LF",
     settings: &[
         ("encoding", "`utf-8` (the default, with or without byte order mark) or `ascii`"),
-        ("empty", "`allowed` (the default) or `refused`"),
+        ("empty", "whether the file may be empty: `allowed` (the default) or `refused`"),
         (
             "facts",
-            "`NAME=START` finds the first line that begins with START, and reports the rest of that line as the fact \
-             NAME. For example, `version=Version:` reports the text after `Version:`. Without START, the fact is the \
-             first line of the file",
+            "reports text from the file as a fact. Write `NAME=START`, where START is the text with which a line \
+             begins. The probe finds the first such line, and reports the rest of it as the fact NAME. For example, \
+             `version=Version:` reports the text after `Version:`. To report the first line of the file, leave START \
+             empty, as in `version=`",
         ),
     ],
     facts: &[

@@ -30,32 +30,38 @@ result could not be read.";
 pub(crate) struct Audit {
     /// Archives, directories or JSON reports
     ///
-    /// Directories are searched at any depth. The JSON reports are those of `veritar audit` and `veritar verify`.
+    /// veritar searches each directory and all its subdirectories for archives. In place of archives, you can give the
+    /// JSON reports that `veritar audit` or `veritar verify` wrote about them.
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) paths: Vec<ArchivePath>,
     #[command(flatten)]
     pub(crate) search: SearchArgs,
     /// Parts that each cluster must have
     ///
-    /// Separate several parts with commas. By default, every part that has a backup is required, and so are the parts
-    /// that it builds on: images on dtr, dtr on ucp, and ucp on swarm.
+    /// A part is a component of the cluster that has its own backup. Separate several parts with commas, as in
+    /// swarm,ucp.
+    ///
+    /// By default, veritar requires every part for which it finds a backup. It also requires the parts that those
+    /// depend on: ucp needs swarm, dtr needs ucp, and images need dtr. For example, a dtr backup makes swarm, ucp and
+    /// dtr required.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = "Requirements", hide_short_help = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
     pub(crate) selection: SelectionArgs,
     /// Maximum age of the newest backups
     ///
-    /// Give a duration such as 26h or 8d. A number without a unit means days.
+    /// A cluster is not ready if the newest backup of any part is older than this. Give a duration such as 26h or 8d. A
+    /// number without a unit means days.
     ///
-    /// Use `veritar audit --max-age` for the backups of a Swarm, UCP or DTR cluster, which must also fit together. For
-    /// all other backups, use `veritar verify DIRECTORY --max-age`, which reads each archive. `veritar status
-    /// --max-age` is the quickest check, because it relies on the receipts of `veritar backup` instead of reading the
-    /// archives.
+    /// Two other commands also have --max-age. For backups that are not of a Swarm, UCP or DTR cluster, use
+    /// `veritar verify`, which reads each archive. For the quickest check, use `veritar status`, which reads only the
+    /// receipts that `veritar backup` writes.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Maximum time between the backups of the parts
     ///
-    /// Give a duration such as 12h or 8d. A number without a unit means days. The default is 24h.
+    /// For example, this limits how much older the Swarm backup may be than the UCP backup. Give a duration such as 12h
+    /// or 8d. A number without a unit means days. The default is 24h.
     #[arg(
         long,
         value_name = "DURATION",
@@ -66,13 +72,14 @@ pub(crate) struct Audit {
     pub(crate) max_distance: Option<Duration>,
     /// History or JSON report of `veritar rehearse`
     ///
-    /// The audit shows how long the last restore of each part took, and warns about parts that were never rehearsed.
-    /// This option can be repeated.
+    /// The history is the file that `veritar rehearse --history` writes. The audit then shows how long the last trial
+    /// restore of each part took. It warns about parts that were never rehearsed. This option can be repeated.
     #[arg(long, value_name = "FILE", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) rehearsals: Vec<PathBuf>,
     /// Maximum age of the last rehearsal
     ///
-    /// Give a duration such as 8d or 4w. A number without a unit means days. The default is 31d.
+    /// The audit warns about each part that has not been rehearsed within this time. Give a duration such as 8d or 4w.
+    /// A number without a unit means days. The default is 31d.
     #[arg(
         long,
         value_name = "DURATION",
@@ -84,20 +91,24 @@ pub(crate) struct Audit {
     pub(crate) max_rehearsal_age: Option<Duration>,
     /// Version to restore to, such as ucp=3.4.5
     ///
-    /// This option can be repeated.
+    /// A product restores only backups of its own major and minor version. The audit therefore compares the version of
+    /// the backup with this version. This option can be repeated.
     #[arg(long, value_name = "PART=VERSION", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) target_version: Vec<String>,
     /// Store results here, and reuse them
     ///
-    /// Give a directory, or a URL such as `s3://BUCKET/DIRECTORY`. An archive that has passed is not read again for a
-    /// week, unless it changes.
+    /// Give a directory, or a URL such as `s3://BUCKET/DIRECTORY`. veritar stores the result for each archive there. If
+    /// an archive has passed, later audits reuse its result for a week. They read the archive sooner if it changes.
     #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, value_parser = path_parser())]
     pub(crate) results: Option<ArchivePath>,
     /// Verify the Nth of M shares of archives, such as 2/8
     ///
-    /// The run verifies its own share first, then any archives that no other run has taken. It stores the results but
-    /// gives no verdict; run with --merge to get one. The exit code is 0 even if archives are damaged, and 4 if an
-    /// archive cannot be read.
+    /// Use this option to spread an audit over M machines, each with a different N. A run verifies its own share first.
+    /// It then verifies any archives that no other run has started.
+    ///
+    /// The run stores its results in the directory of --results, but gives no verdict. To get the verdict, run the
+    /// audit with --merge. A run with --partition exits with 0 even if archives are damaged. It exits with 4 if it
+    /// cannot read an archive.
     #[arg(
         long,
         value_name = "N/M",
@@ -115,7 +126,8 @@ pub(crate) struct Audit {
     pub(crate) in_job: bool,
     /// Give the verdict from the results of other runs
     ///
-    /// No archive is read. The exit code is 4 while any result is missing.
+    /// veritar reads no archives. It uses the results that the runs with --partition have stored. If any archive has no
+    /// result yet, the exit code is 4.
     #[arg(
         long,
         requires = "results",
@@ -126,7 +138,8 @@ pub(crate) struct Audit {
     pub(crate) merge: bool,
     /// Wait this long for missing results, such as 12h
     ///
-    /// The merge starts as soon as every archive has a result. A number without a unit means days.
+    /// With this option, you can start the run with --merge before the other runs have finished. It stops waiting as
+    /// soon as every archive has a result. A number without a unit means days.
     #[arg(
         long = "merge-timeout",
         alias = "wait",
@@ -139,18 +152,18 @@ pub(crate) struct Audit {
     pub(crate) wait: Option<Duration>,
     /// Date of the planned restore
     ///
-    /// Give a date such as 2027-03-01, or a time such as 2027-03-01T08:00:00Z. Certificates and the age of the backups
-    /// are checked for that date. The default is now.
+    /// Give a date such as 2027-03-01, or a time such as 2027-03-01T08:00:00Z. veritar checks whether the certificates
+    /// are valid on that date, and how old the backups are by then. The default is now.
     #[arg(long, value_name = "DATE", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) at: Option<String>,
     /// Omit the restore steps
     ///
-    /// This applies to the text report. JSON and HTML reports always contain the steps.
+    /// Only the text report omits the steps. JSON and HTML reports always contain the steps.
     #[arg(long)]
     pub(crate) no_steps: bool,
     /// Explain warnings, and list all ignored archives
     ///
-    /// These details are always included if the text report goes to a pipe or a file.
+    /// You need this option only on a terminal. A text report that goes to a pipe or a file always has these details.
     #[arg(long, short)]
     pub(crate) verbose: bool,
     #[command(flatten)]

@@ -17,38 +17,40 @@ pub(crate) const KEEP_HEADING: &str = "Retention policy";
 pub(crate) struct KeepArgs {
     /// Keep the newest N archives
     ///
-    /// Without any --keep option, all archives are kept. Otherwise, an archive is deleted unless at least one of these
-    /// options keeps it. They apply to each series separately.
+    /// By default, veritar keeps all archives. If you give any --keep options, veritar keeps the archives that at least
+    /// one of the options selects, and deletes the rest. The options apply separately to each series, which is the
+    /// sequence of archives that one backup job writes.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", alias = "keep", value_parser = clap::value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
     /// Keep one archive per day for N days
     ///
-    /// Keeps the newest archive of each day (UTC). Days without an archive are not counted.
+    /// veritar looks at the last N days that have an archive, and keeps the newest archive of each. Days are in UTC.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(hide_short_help = true)]
     keep_daily: Option<u32>,
     /// Keep one archive per week for N weeks
     ///
-    /// Keeps the newest archive of each week. Weeks without an archive are not counted.
+    /// veritar looks at the last N weeks that have an archive, and keeps the newest archive of each.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(hide_short_help = true)]
     keep_weekly: Option<u32>,
     /// Keep one archive per month for N months
     ///
-    /// Keeps the newest archive of each month. Months without an archive are not counted.
+    /// veritar looks at the last N months that have an archive, and keeps the newest archive of each.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(hide_short_help = true)]
     keep_monthly: Option<u32>,
     /// Keep one archive per year for N years
     ///
-    /// Keeps the newest archive of each year. Years without an archive are not counted.
+    /// veritar looks at the last N years that have an archive, and keeps the newest archive of each.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     #[arg(hide_short_help = true)]
     keep_yearly: Option<u32>,
     /// Keep archives younger than this, such as 7d
     ///
-    /// The age is measured from the newest archive of the series, not from the current time. The units are s, h, d and
-    /// w, as in 36h or 4w. A number without a unit means days.
+    /// veritar measures the age back from the newest archive of the series, not from the current time. Archives
+    /// therefore do not expire while no backups are made. The units are s, h, d and w, as in 36h or 4w. A number
+    /// without a unit means days.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "DURATION", alias = "keep-days", value_parser = within_seconds)]
     keep_within: Option<u32>,
 }

@@ -35,8 +35,8 @@ pub(crate) struct Global {
     pub(crate) color: When,
     /// Read settings from this file
     ///
-    /// It overrides the configuration files of the user and the system. A veritar.toml in the current directory is read
-    /// only if this option names it.
+    /// The settings in this file override those in the configuration files of the user and the system. veritar does not
+    /// read a veritar.toml in the current directory automatically. To use that file, give `--config veritar.toml`.
     #[arg(long, global = true, value_name = "FILE", env = "VERITAR_CONFIG", hide_short_help = true)]
     pub(crate) config: Option<PathBuf>,
 }
@@ -48,17 +48,19 @@ pub(crate) struct ReadArgs {
     pub(crate) keys: SecretArgs,
     /// Read an archive that is stored inside the archive
     ///
-    /// Repeat the option for deeper nesting. If several members have this name, the first one is used.
+    /// MEMBER is the path of the inner archive. If several members have this path, veritar uses the first one. To reach
+    /// an archive inside the inner archive, repeat the option.
     #[arg(long, value_name = "MEMBER", hide_short_help = true)]
     pub(crate) inside: Vec<std::ffi::OsString>,
     /// Require a valid signature by an OpenPGP certificate in this file (repeatable)
     ///
-    /// The file may be binary or armored.
+    /// The file may be binary or ASCII-armored.
     #[arg(long, value_name = "FILE", env = "VERITAR_CERTIFICATE", help_heading = "Trust", hide_short_help = true)]
     pub(crate) certificate: Vec<PathBuf>,
     /// Read encrypted archives that have no integrity protection
     ///
-    /// Anyone who can write to such an archive can change its content without being noticed.
+    /// Without integrity protection, the encryption does not reveal changes. Anyone who can write to the archive can
+    /// therefore change its content without being noticed.
     #[arg(long, help_heading = "Trust", hide_short_help = true)]
     pub(crate) allow_unauthenticated: bool,
     #[command(flatten)]
@@ -69,8 +71,8 @@ pub(crate) struct ReadArgs {
 pub(crate) struct CharsetArgs {
     /// Character set of member names that are not UTF-8
     ///
-    /// Examples are latin1, cp850, koi8-r, shift_jis and gbk. With `auto`, veritar guesses the character set, and reads
-    /// the archive twice for that.
+    /// Examples are latin1, cp850, koi8-r, shift_jis and gbk. With `auto`, veritar guesses the character set. To do so,
+    /// it must read the archive twice.
     #[arg(long, value_name = "NAME", value_parser = charset, hide_short_help = true)]
     pub(crate) charset: Option<CharsetChoice>,
 }
@@ -79,8 +81,8 @@ pub(crate) struct CharsetArgs {
 pub(crate) struct SecretArgs {
     /// Read the passphrase from this file
     ///
-    /// The passphrase is the first line. Repeat the option to try several passphrases. The environment variable
-    /// VERITAR_PASSPHRASE_FILE can also name the file.
+    /// The passphrase is the first line of the file. Repeat the option to try several passphrases. The environment
+    /// variable VERITAR_PASSPHRASE_FILE can also name the file.
     #[arg(long, value_name = "FILE", env = "VERITAR_PASSPHRASE_FILE", hide_env = true, help_heading = "Secrets")]
     pub(crate) passphrase_file: Vec<PathBuf>,
     /// Read the passphrase from this file descriptor
@@ -88,7 +90,7 @@ pub(crate) struct SecretArgs {
     pub(crate) passphrase_fd: Option<u32>,
     /// Run this command to get the passphrase
     ///
-    /// The command runs with `sh -c`, and only if an archive needs a passphrase.
+    /// The command must print the passphrase. veritar runs it with `sh -c`, but only if an archive needs a passphrase.
     #[arg(long, value_name = "COMMAND", env = "VERITAR_PASSPHRASE_COMMAND", help_heading = "Secrets")]
     #[arg(hide_short_help = true)]
     pub(crate) passphrase_command: Option<String>,
@@ -108,7 +110,7 @@ pub(crate) struct SecretArgs {
     pub(crate) unlock_key_file: Vec<PathBuf>,
     /// Decrypt with the OpenPGP secret key in this file (repeatable)
     ///
-    /// The file may be binary or armored.
+    /// The file may be binary or ASCII-armored.
     #[arg(long, value_name = "FILE", env = "VERITAR_SECRET_KEY", help_heading = "Secrets", hide_short_help = true)]
     pub(crate) secret_key: Vec<PathBuf>,
 }
@@ -128,8 +130,8 @@ impl SecretArgs {
 pub(crate) struct SearchArgs {
     /// Skip matching files and directories when searching for archives (repeatable)
     ///
-    /// A pattern without a slash, such as `*.tmp`, matches a name at any depth. A pattern with a slash is relative to
-    /// the directory that is searched.
+    /// A pattern without a slash, such as `*.tmp`, matches a name at any depth. A pattern with a slash, such as
+    /// `old/*.tar`, matches a path relative to the directory that you gave.
     #[arg(long = "exclude-path", alias = "exclude", value_name = "PATTERN", hide_short_help = true)]
     pub(crate) exclude: Vec<String>,
 }
@@ -141,8 +143,8 @@ pub(crate) struct RunArgs {
     pub(crate) threads: Option<usize>,
     /// Change a safety limit (repeatable)
     ///
-    /// `veritar config show` lists the limits. The environment variable VERITAR_LIMIT takes several, separated by
-    /// commas.
+    /// An example is `--limit budget-bytes=8G`. `veritar config show` lists the limits. You can also set limits in the
+    /// environment variable VERITAR_LIMIT, as NAME=VALUE pairs separated by commas.
     #[arg(long, value_name = "NAME=VALUE", hide_short_help = true)]
     pub(crate) limit: Vec<String>,
     /// Print nothing on success
@@ -169,39 +171,45 @@ impl RunArgs {
 pub(crate) struct CheckArgs {
     /// Apply this rule set or rule file [default: auto]
     ///
-    /// A rule set says what a backup must contain; `veritar rules list` shows the built-in ones. `auto` selects the
-    /// rule set that matches the archive. `none` turns off all product rules. The archive, and the dumps and databases
-    /// in it, are then still checked for damage.
+    /// A rule set says what a backup must contain. Give the ID of a built-in rule set from `veritar rules list`, or the
+    /// path of your own rule file. With `auto`, veritar selects the rule set that matches the archive. With `none`, it
+    /// applies no product's rules, but still checks the archive for damage. That check includes the dumps and databases
+    /// in the archive.
     ///
-    /// The option can be repeated, and the environment variable VERITAR_RULES can also set it.
+    /// This option can be repeated. The environment variable VERITAR_RULES can also set it.
     #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES", hide_env = true, help_heading = "Checks")]
     pub(crate) rules: Vec<String>,
     /// Pass intact archives that no rules match
     ///
-    /// Without this option, such an archive is inconclusive, because veritar cannot tell whether files are missing.
-    /// Archives of known products are still checked against their rules, and an archive without any data still fails.
-    /// `veritar backup command` always behaves as if this option were given. For `veritar verify`, setting the
-    /// environment variable VERITAR_ALLOW_UNKNOWN to `true` has the same effect.
+    /// If no rules match an archive, veritar cannot tell whether files are missing. By default, the verdict is then
+    /// inconclusive. With this option, the archive passes if it is intact. An archive without any data still fails. If
+    /// rules do match an archive, veritar still applies them.
+    ///
+    /// `veritar backup command` always behaves as if this option were given. For `veritar verify`, you can also set the
+    /// environment variable VERITAR_ALLOW_UNKNOWN to `true`.
     #[arg(long, help_heading = "Checks")]
     pub(crate) allow_unknown: bool,
     /// Do not check the content of matching members (repeatable)
     ///
-    /// Use this for members that are damaged on purpose, such as test data. Checks that a rule requires are still made.
+    /// veritar normally checks the content of members that it recognises, such as dumps and databases. Use this option
+    /// for members that are damaged on purpose, such as test data. If a rule requires a check of one of these members,
+    /// veritar still makes that check.
     #[arg(long, value_name = "PATTERN", help_heading = "Checks", hide_short_help = true)]
     pub(crate) skip_content: Vec<String>,
     /// Let `--rules auto` also select from the rule files in this directory (repeatable)
     ///
-    /// The environment variable VERITAR_RULES_PATH takes several directories, separated by colons.
+    /// You can also list directories in the environment variable VERITAR_RULES_PATH, separated by colons.
     #[arg(long, value_name = "DIRECTORY", help_heading = "Checks", hide_short_help = true)]
     pub(crate) rules_path: Vec<PathBuf>,
     /// Digests to compute for the members and the archive file [default: sha256]
     ///
-    /// Give sha256, blake3, sha256,blake3 or none.
+    /// Give `sha256`, `blake3` or `none`. To compute two digests, give `sha256,blake3`.
     #[arg(long, value_name = "NAMES", env = "VERITAR_HASH", help_heading = "Checks", hide_short_help = true)]
     pub(crate) hash: Option<String>,
     /// Digests to compute for the archive file [default: same as --hash]
     ///
-    /// For a plain tar, `none` halves the time spent on hashing.
+    /// veritar normally hashes both the archive file and each member in it. For a tar that is neither compressed nor
+    /// encrypted, `none` therefore halves the time spent on hashing.
     #[arg(long, value_name = "NAMES", env = "VERITAR_ARCHIVE_HASH", help_heading = "Checks", hide_short_help = true)]
     pub(crate) archive_hash: Option<String>,
     /// Fail on findings of this severity or higher [default: error]
@@ -209,8 +217,9 @@ pub(crate) struct CheckArgs {
     pub(crate) fail_on: Option<FailOn>,
     /// Set the severity of a finding code to error, warning or info (repeatable)
     ///
-    /// Damage to the archive itself is always an error. The environment variable VERITAR_SEVERITY takes several
-    /// settings, separated by commas.
+    /// An example is `--severity rule/shrunk=warning`. You cannot lower an error about damage to the archive itself.
+    /// You can also set severities in the environment variable VERITAR_SEVERITY, as CODE=SEVERITY pairs separated by
+    /// commas.
     #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Checks", hide_short_help = true)]
     pub(crate) severity: Vec<String>,
 }
@@ -223,13 +232,13 @@ pub(crate) struct ReportArgs {
     pub(crate) format: VerdictFormat,
     /// Also write a report file, such as html=report.html
     ///
-    /// FORMAT is any value of --format. The option can be repeated. veritar only overwrites an empty file or one of its
-    /// own reports.
+    /// FORMAT is any value of --format. This option can be repeated. If PATH exists, veritar overwrites it only if it
+    /// is empty or contains an earlier report of veritar.
     #[arg(long, value_name = "FORMAT=PATH", help_heading = "Reports")]
     pub(crate) report: Vec<String>,
     /// Sign the report format `intoto` with the private key in this file
     ///
-    /// The key must be Ed25519 or P-256, as `openssl genpkey` writes it.
+    /// The file must contain an Ed25519 or P-256 key, in the format that `openssl genpkey` writes.
     #[arg(long, value_name = "FILE", help_heading = "Reports", hide_short_help = true)]
     pub(crate) sign_key: Option<PathBuf>,
 }

@@ -14,13 +14,14 @@ use crate::cli::terminal::output;
 pub(crate) struct SelectionArgs {
     /// Select a cluster, node, host or series
     ///
-    /// Only its backups are used. The start of a cluster identifier is enough. This option can be repeated.
+    /// veritar then uses only the backups of that cluster, node, host or series. For a cluster, the first characters of
+    /// its identifier are enough. This option can be repeated.
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Vec<String>,
     /// Leave out a cluster, node, host or series
     ///
-    /// Use this for a cluster that no longer exists. A name that matches no backup causes a warning. This option can be
-    /// repeated.
+    /// Use this option for a cluster that no longer exists, for example. veritar warns if NAME matches no backup. This
+    /// option can be repeated.
     #[arg(long = "ignore-cluster", alias = "ignore", value_name = "NAME", hide_short_help = true)]
     pub(crate) ignore: Vec<String>,
 }

@@ -47,7 +47,7 @@ pub(crate) struct Diff {
     pub(crate) new: ArchivePath,
     /// Do not compare these properties
     ///
-    /// Separate several properties with commas. If `content` is ignored, no digests are computed.
+    /// Separate several properties with commas. If you ignore `content`, veritar computes no digests.
     #[arg(long = "ignore-property", alias = "ignore", value_name = "PROPERTIES", value_delimiter = ',')]
     pub(crate) ignore: Vec<IgnoredProperty>,
     /// Ignore modes, owners, times and attributes
@@ -57,12 +57,14 @@ pub(crate) struct Diff {
     pub(crate) content_only: bool,
     /// Compare only matching members (repeatable)
     ///
-    /// Patterns are written as for `veritar find`. A directory selects everything below it.
+    /// Patterns are written as for `veritar find`. If a pattern matches a directory, veritar compares everything below
+    /// that directory.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) only: Vec<String>,
     /// Do not compare matching members (repeatable)
     ///
-    /// Patterns are written as for `veritar find`. A directory excludes everything below it.
+    /// Patterns are written as for `veritar find`. If a pattern matches a directory, veritar skips everything below
+    /// that directory.
     #[arg(long = "exclude-member", alias = "exclude", value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
     /// Output format

@@ -49,25 +49,27 @@ Examples:
 pub(crate) struct RehearseArgs {
     /// Archives to restore, or directories
     ///
-    /// From a directory, the newest archive of each series is restored. Archives form a series if their receipts name
-    /// the same series or, without receipts, if their names differ only in date or version.
+    /// If you give a directory, veritar restores the newest archive of each series in it. A series is the sequence of
+    /// archives that one backup job writes. The receipt of an archive names its series. Archives without receipts form
+    /// a series if their names differ only in date or version.
     #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Directory for the restored data
     ///
-    /// The data needs as much space as the content of the archives, and is deleted at the end. The default is TMPDIR,
-    /// or /var/tmp if that is not set.
+    /// The data needs as much space as the unpacked archives. veritar deletes the data at the end. The default
+    /// directory is TMPDIR. If that variable is not set, veritar uses /var/tmp.
     #[arg(long, value_name = "DIRECTORY", env = "VERITAR_WORK_DIR")]
     work_dir: Option<PathBuf>,
     /// Docker engine that restores Swarm backups
     ///
-    /// By default, the installed engines are used. If you repeat this option, veritar chooses the engine whose version
-    /// wrote the backup.
+    /// Give the path of a dockerd program. By default, veritar uses the engines that are installed on this machine. To
+    /// offer several versions, repeat the option. veritar then chooses the version that wrote the backup.
     #[arg(long, value_name = "PROGRAM", hide_short_help = true)]
     dockerd: Vec<PathBuf>,
     /// Also run UCP's own restore in a new Swarm
     ///
-    /// The images of UCP must be on this machine. Its containers run as root, but without a network.
+    /// This option starts UCP's containers. They run as root, but without a network. The container images of UCP must
+    /// be on this machine.
     #[arg(long, hide_short_help = true)]
     with_ucp: bool,
     /// Fail if the restore takes longer than this
@@ -77,8 +79,8 @@ pub(crate) struct RehearseArgs {
     max_duration: Option<Duration>,
     /// Append the result to this file
     ///
-    /// Each run adds its JSON report as one line, and shows the recovery times of earlier runs. `veritar audit
-    /// --rehearsals` also reads this file.
+    /// Each run adds its JSON report to the file, as one line. The output then also shows how long the restore took in
+    /// earlier runs. `veritar audit --rehearsals` also reads this file.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Format of standard output
@@ -86,8 +88,8 @@ pub(crate) struct RehearseArgs {
     format: ReportFormat,
     /// Also write a report to a file
     ///
-    /// Give text=PATH, json=PATH or jsonl=PATH. veritar only overwrites an empty file or one of its own reports. This
-    /// option can be repeated.
+    /// Give text=PATH, json=PATH or jsonl=PATH. If PATH exists, veritar overwrites it only if it is empty or contains
+    /// an earlier report of veritar. This option can be repeated.
     #[arg(long, value_name = "FORMAT=PATH", hide_short_help = true)]
     report: Vec<String>,
     #[command(flatten)]

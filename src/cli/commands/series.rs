@@ -39,25 +39,27 @@ pub(crate) struct SeriesArgs {
     folder: Target,
     /// Accept a changed host, passphrase or key
     ///
-    /// The retention policy may then delete the existing archives that were made with an earlier host, passphrase or
-    /// key. This option can be repeated.
+    /// After such a change, veritar keeps the newest archive from before the change, in case the change was a mistake.
+    /// Once you accept the change, the --keep options may delete the earlier archives. This covers only the archives
+    /// that exist when you run the command. This option can be repeated.
     #[arg(long, value_name = "SERIES")]
     accept: Vec<String>,
     /// Continue the series OLD under the name NEW
     ///
-    /// Use this when a backup has moved to a new host, for example. This option can be repeated.
+    /// The archives of OLD then belong to NEW. Use this option if a backup job has moved to a new host, for example.
+    /// This option can be repeated.
     #[arg(long = "continue", value_name = "OLD=NEW")]
     continued: Vec<String>,
     /// Mark a series as ended
     ///
-    /// `veritar status` then expects no new backups of the series. `veritar prune` still applies to it. This option can
-    /// be repeated.
+    /// `veritar status` then expects no new backups of the series. `veritar prune` still deletes its old archives. This
+    /// option can be repeated.
     #[arg(long, value_name = "SERIES")]
     end: Vec<String>,
     /// Protect an archive from deletion
     ///
-    /// No --keep option deletes an archive that is on hold. The reason is shown in the list of series. This option can
-    /// be repeated.
+    /// The archive is then on hold, and veritar keeps it regardless of the --keep options. If you give a REASON, the
+    /// list of series shows it. This option can be repeated.
     #[arg(long, value_name = "ARCHIVE[=REASON]")]
     hold: Vec<String>,
     /// Remove the hold from an archive

@@ -41,14 +41,15 @@ pub(crate) struct StatusArgs {
     /// Give a duration such as 26h or 8d. A number without a unit means days.
     ///
     /// Use `status` to monitor backups that `veritar backup` writes. It reads only receipts, so it is fast and needs no
-    /// passphrase, but it cannot see damage inside an archive. Use `veritar verify --max-age` to read the archives too,
-    /// or if another program wrote them. Use `veritar audit --max-age` to check that a Docker cluster can be restored.
+    /// passphrase. However, it cannot see damage inside an archive. To find damage, or to check the backups of another
+    /// program, use `veritar verify --max-age`. To check that a Docker cluster can be restored, use
+    /// `veritar audit --max-age`.
     #[arg(long, value_name = "DURATION", value_parser = values::duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     max_age: Option<Duration>,
     /// Require a product, a series or N series
     ///
-    /// With a name, the status fails if that product or series has no backup. With a number, it fails if there are
-    /// fewer series. This option can be repeated.
+    /// If you give the name of a product or series, the command fails if there is no backup of it. If you give a
+    /// number, such as 3, the command fails if there are fewer series than that. This option can be repeated.
     #[arg(long, value_name = "NAME|N")]
     expect: Vec<String>,
     #[command(flatten)]
@@ -58,8 +59,8 @@ pub(crate) struct StatusArgs {
     format: StatusFormat,
     /// Also write a report to a file
     ///
-    /// FORMAT is text, json, jsonl or prometheus. veritar only overwrites an empty file or one of its own reports. This
-    /// option can be repeated.
+    /// FORMAT is text, json, jsonl or prometheus. If PATH exists, veritar overwrites it only if it is empty or contains
+    /// an earlier report of veritar. This option can be repeated.
     #[arg(long, value_name = "FORMAT=PATH")]
     report: Vec<String>,
     /// Print nothing if all backups are up to date

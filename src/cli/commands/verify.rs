@@ -53,12 +53,13 @@ pub(crate) struct Verify {
     /// Fail if the newest backup is older than this
     ///
     /// Give a duration such as 26h or 8d. A number without a unit means days. In a directory, only the newest archive
-    /// of each series must be this recent. Archives form a series if their receipts say so, or else if their names
-    /// differ only in date or version.
+    /// of each series must be this recent. A series is the sequence of archives that one backup job writes. The receipt
+    /// of an archive names its series. Archives without receipts form a series if their names differ only in date or
+    /// version.
     ///
-    /// `verify --max-age` reads every archive. To check only the receipts of `veritar backup`, which is faster, use
-    /// `veritar status`. For a Docker cluster, use `veritar audit`. The environment variable VERITAR_MAX_AGE sets
-    /// the option for all three commands.
+    /// `verify --max-age` reads every archive. `veritar status` is faster, because it reads only the receipts that
+    /// `veritar backup` writes. For a Docker cluster, use `veritar audit`. The environment variable VERITAR_MAX_AGE
+    /// sets --max-age for all three commands.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Show digests, layer details and all findings
@@ -70,14 +71,14 @@ pub(crate) struct Verify {
     pub(crate) checks: CheckArgs,
     /// Check certificates and the backup's age as of this date
     ///
-    /// Give a day such as 2026-03-01, which means midnight UTC, or a time such as 2026-03-01T08:00:00Z. The default is
-    /// now.
+    /// Give a day such as 2026-03-01, or a time such as 2026-03-01T08:00:00Z. A day means 00:00 UTC on that day. The
+    /// default is now.
     #[arg(long, value_name = "DATE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) at: Option<String>,
     /// Compare the size with the previous backup
     ///
-    /// FILE is that backup, or a JSON report about it. veritar warns if the archive is less than half as large, unless
-    /// the rules set another threshold.
+    /// FILE is the previous backup, or a JSON report about it. veritar warns if the new archive is less than half as
+    /// large as the previous one. A rule file can set another threshold with `min-size-ratio`.
     #[arg(long, value_name = "FILE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) previous: Option<PathBuf>,
     /// Require this digest of the archive file: sha256:HEX or blake3:HEX
@@ -85,8 +86,8 @@ pub(crate) struct Verify {
     pub(crate) digest: Option<String>,
     /// Require that this file of SHA-256 checksums lists the archive (repeatable)
     ///
-    /// Without this option, veritar still reads the checksum files, receipts (NAME.manifest.json) and signatures
-    /// (NAME.sig, NAME.asc) that are next to the archive.
+    /// Even without this option, veritar reads the checksum files that it finds next to the archive. It also reads the
+    /// receipt (NAME.manifest.json) and the signatures (NAME.sig, NAME.asc) there.
     #[arg(long, value_name = "FILE", help_heading = "Trust", hide_short_help = true)]
     pub(crate) checksums: Vec<PathBuf>,
     #[command(flatten)]

@@ -30,14 +30,20 @@ use tree::{PageUse, TreeCheck};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "bbolt",
-    about: "checks a bbolt database: its length, its meta pages, its freelist, and every page in use",
-    settings: &[("empty", "`allowed` accepts an empty file. bbolt would create a new database in such a file")],
+    about: "checks a database in the bbolt format, which programs such as etcd use. The probe checks the length of \
+            the file, the meta pages (the file's headers), the freelist (the list of unused pages), and every page in \
+            use",
+    settings: &[(
+        "empty",
+        "`allowed` accepts an empty file. bbolt does not reject an empty file, but creates a new database in it, \
+         without any data",
+    )],
     facts: &[
         ("page-size", "page size in bytes"),
-        ("pages", "number of pages that the database has allocated; the file may be longer"),
+        ("pages", "number of pages that the database has allocated; the file may be larger than these pages"),
         ("txid", "ID of the last transaction"),
         ("free-pages", "number of pages on the freelist, if the database has one"),
-        ("buckets", "number of buckets, nested ones included"),
+        ("buckets", "number of buckets (collections of keys), including buckets inside other buckets"),
         ("keys", "number of keys in all buckets, not counting the names of buckets"),
     ],
     check_settings: |settings| has_word(settings, "empty", "allowed").map(drop),

@@ -21,13 +21,18 @@ use crate::settings::has_word;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "checksums",
     about: "reads a list of the checksums of other members. A `[[checksums]]` rule then compares those members with \
-            the list. The probe supports the formats of `sha256sum`, `md5sum` and similar tools, `shasum --tag`, \
-            PowerShell's `Get-FileHash`, dpkg (`md5sums`), mtree, BagIt (`manifest-*.txt`) and PostgreSQL \
-            (`backup_manifest`)",
+            the list. The probe reads lists in these formats:\n\
+            \n\
+            - the output of `sha256sum`, `md5sum` and similar tools, including `shasum --tag`\n\
+            - the output of PowerShell's `Get-FileHash`\n\
+            - the `md5sums` files of dpkg\n\
+            - mtree specifications\n\
+            - the `manifest-*.txt` files of BagIt\n\
+            - the `backup_manifest` of PostgreSQL",
     settings: &[(
         "complete",
-        "`yes` means that the list must include every file in its directory; this is always required for mtree, \
-         BagIt and PostgreSQL",
+        "`yes` means that every file in the directory of the list must appear in the list. Lists in the formats of \
+         mtree, BagIt and PostgreSQL must always be complete, even without this setting",
     )],
     facts: &[
         ("format", "`checksums`, `mtree` or `backup-manifest`"),

@@ -28,13 +28,14 @@ use name::{BackupTime, FileRole, SetFile};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "duplicity",
-    about: "checks a manifest, volume or signature file of duplicity. With a [reference \
-            rule](#checks-across-members), it also checks that each backup chain is complete, and that each volume \
-            has the SHA-1 that its manifest states",
+    about: "checks a manifest, volume or signature file of the backup program duplicity. With a [reference \
+            rule](#checks-across-members), the probe also checks that each chain is complete. A chain is a full \
+            backup and the incremental backups after it. In addition, each volume must then have the SHA-1 that its \
+            manifest states",
     settings: &[(
         "check",
-        "with `files`, the reference rule checks only that the newest chain contains at least one backed-up file. It \
-         then skips the checks described above",
+        "`files` changes what the reference rule checks. The rule then checks only that the newest chain contains at \
+         least one backed-up file. It does not check whether chains are complete, or the SHA-1 of volumes",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))

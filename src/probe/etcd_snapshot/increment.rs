@@ -13,12 +13,15 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-increment",
-    about: "checks a snapshot written by etcd-backup-restore, named `Full-…` or `Incr-…`. The content must match the \
-            SHA-256 at its end. With a [reference rule](#checks-across-members), the probe also checks that no \
-            snapshot is missing after the latest full snapshot.\n\
+    about: "checks a full snapshot (`Full-…`) or an incremental snapshot (`Incr-…`) written by etcd-backup-restore. \
+            Each snapshot ends with a SHA-256, which must match its content. With a [reference \
+            rule](#checks-across-members), the probe also checks that no incremental snapshot is missing after the \
+            latest full snapshot.\n\
             \n\
-            Two kinds of snapshot need a second probe to check their SHA-256. For an uncompressed full snapshot, add \
-            `etcd-snapshot`. For a gzip file, add `archive` with `content = \"sha256-trailer\"`",
+            For two kinds of snapshot, this probe does not check the SHA-256, so give the `[[entry]]` a second probe:\n\
+            \n\
+            - For an uncompressed full snapshot, add the probe `etcd-snapshot`.\n\
+            - For a gzip file, add the probe `archive` with `content = \"sha256-trailer\"`",
     settings: &[],
     facts: &[],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),

@@ -75,31 +75,32 @@ pub(crate) const INCREMENT: ProbeKind = increment::KIND;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-snapshot",
-    about: "checks an etcd snapshot: the bbolt database, and the SHA-256 at its end",
+    about: "checks an etcd snapshot, which consists of a bbolt database followed by its SHA-256. The database must be \
+            intact and match the SHA-256",
     settings: &[
         (
             "digest",
-            "`none` accepts a file that has no SHA-256 at its end. Use it for `member/snap/db`, the database in \
-             etcd's data directory",
+            "`none` accepts a file that has no SHA-256 at its end. Use this for the file `member/snap/db` in \
+             etcd's data directory. That file is a database without a SHA-256",
         ),
         ("min-keys", "minimum number of keys, not counting deleted keys"),
     ],
     facts: &[
         ("writer", "normally `etcd`; `other` if the file is an intact bbolt database of another program"),
         ("revision", "latest revision, as in `etcdctl snapshot status`"),
-        ("keys", "total number of keys, including etcd's own, as in `etcdctl snapshot status`"),
+        ("keys", "total number of keys, including etcd's internal keys, as in `etcdctl snapshot status`"),
         ("live-keys", "number of keys that are not deleted; only reported if `min-keys` is set"),
         ("size", "size of the database in bytes, as in `etcdctl snapshot status`"),
         ("txid", "ID of the last transaction"),
         (
             "members",
-            "number of etcd servers in the cluster. Before etcd 3.5, this includes the servers that the cluster had \
-             before it was last restored",
+            "number of etcd servers in the cluster. If the cluster was once restored from a backup, etcd versions \
+             before 3.5 also count the servers from before that restore",
         ),
         ("consistent-index", "index of the last Raft entry that was applied"),
-        ("term", "Raft term of that entry; since etcd 3.5"),
-        ("cluster-version", "cluster version"),
-        ("storage-version", "version of the storage format; since etcd 3.6"),
+        ("term", "Raft term of the last entry that was applied; missing before etcd 3.5"),
+        ("cluster-version", "etcd version of the cluster"),
+        ("storage-version", "version of the storage format; missing before etcd 3.6"),
     ],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
     check_settings: |settings| has_word(settings, "digest", "none").and_then(|_| min_keys(settings)).map(drop),

@@ -29,17 +29,19 @@ use pack::PackReader;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "git-bundle",
-    about: "checks a Git bundle: its header, the checksum of its pack, and whether git can clone from it. GitLab's \
-            Gitaly numbers its incremental bundles, as in `REPOSITORY/BACKUP/002.bundle`. With a [reference \
-            rule](#checks-across-members), the probe also checks that each of these bundles has its predecessor",
+    about: "checks a Git bundle: its header, the checksum of its pack, and whether git can clone from it.\n\
+            \n\
+            Gitaly, the Git service of GitLab, writes numbered incremental bundles, such as \
+            `REPOSITORY/BACKUP/002.bundle`. Each needs the bundle with the previous number. With a [reference \
+            rule](#checks-across-members), the probe also checks that the previous bundle exists",
     facts: &[
-        ("version", "`2` or `3`"),
-        ("object-format", "`sha1` or `sha256`"),
+        ("version", "version of the bundle format: `2` or `3`"),
+        ("object-format", "hash algorithm of the repository: `sha1` or `sha256`"),
         ("references", "number of branches, tags and other references"),
         (
             "prerequisites",
-            "number of commits that must already have been restored from an earlier bundle; `0` if the bundle is \
-             complete",
+            "number of commits that the bundle needs but does not contain. They must be restored first, from an \
+             earlier bundle. The number is `0` if the bundle is complete",
         ),
         ("objects", "number of objects in the pack"),
     ],

@@ -32,8 +32,9 @@ use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image-layer",
-    about: "checks an image layer, which may be compressed. It must be a tar archive that container engines can \
-            unpack, and its content must match the image configuration",
+    about: "checks a layer of a container image. The image layer must be a tar archive that container engines can \
+            unpack. It may be compressed. Its uncompressed content must have the SHA-256 that the configuration of \
+            the image states",
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
         Box::new(LayerProbe { path, reader: LayerReader::new(input) })

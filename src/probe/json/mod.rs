@@ -32,48 +32,60 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "json",
-    about: "checks a JSON or YAML document. It must be well-formed, contain the required values, and refer only to \
-            members that exist. The settings select values with JSON pointers (RFC 6901), such as `/config/name`",
+    about: "checks a JSON or YAML document, which must be well-formed. The settings can also require values in the \
+            document, or require that the members it refers to exist.\n\
+            \n\
+            The settings select values with *pointers* (JSON pointers, RFC 6901). For example, the pointer \
+            `/config/name` selects the key `name` in the object `config`",
     settings: &[
         ("syntax", "`json` (the default) or `yaml`; only the first document of a YAML file is checked"),
         ("required", "pointers to values that must exist and not be null"),
-        ("not-empty", "pointers to values that must exist and be neither null, false nor empty"),
+        ("not-empty", "pointers to values that must exist, and must not be null, false or empty"),
         ("object", "`required` means that the document must be an object with at least one key"),
-        ("facts", "`NAME=POINTER` reports the value as fact NAME"),
-        ("schemes", "like `facts`, but reports only the scheme of a URL, because the rest may contain a password"),
+        ("facts", "`NAME=POINTER` reports the value at POINTER as the fact NAME, as in `phase=/status/phase`"),
+        (
+            "schemes",
+            "like `facts`, for a value that is a URL. The fact is only the scheme of the URL, such as `mysql`, \
+             because the rest of the URL may contain a password",
+        ),
         (
             "defines",
-            "pointers to values that serve as names of this member, so that other members can refer to it. A template \
-             such as `{/a}:{/b}` builds one name from two values",
+            "pointers to the names by which other members can refer to this member. For example, with `/id`, the \
+             value of the key `id` is such a name. To build one name from several values, put each pointer in braces, \
+             as in `{/name}:{/tag}`",
         ),
         (
             "unique",
-            "pointer to a key, such as the ID of a row. No two members in a directory may have the same key. If you \
-             give several pointers, the first one that has a value is used. An empty pointer means the whole document",
+            "pointer to a value that identifies the document, such as the ID of a row. No two members in a directory \
+             may have the same value. If you give several pointers, veritar uses the first one that finds a value. \
+             The empty pointer selects the whole document",
         ),
         (
             "size",
-            "pointer to the size in bytes of the object that the document describes, such as a blob. Use it with \
-             `defines`. If another member refers to the object and states a size, the two sizes must be equal",
+            "pointer to a size in bytes. Use it with `defines` if the document describes another object, such as a \
+             blob, and states the size of that object. Other members may also state a size when they refer to the \
+             object. The two sizes must then be equal",
         ),
         (
             "refers",
-            "pointers to the names of other members, which must exist. A `*` in a pointer matches every element of an \
-             array, or every key of an object. For example, `/layers/*/digest` finds one reference in each element of \
-             `layers`. To name the kind of reference in messages, write `ROLE=POINTER`, as in \
-             `layer=/layers/*/digest`",
+            "pointers to references. A reference is a value that names another member, which must exist. A `*` in a \
+             pointer matches every element of an array, or every key of an object. For example, `/layers/*/digest` \
+             finds one reference in each element of `layers`. To tell veritar what to call the referenced member in \
+             messages, put a word and `=` before the pointer, as in `layer=/layers/*/digest`",
         ),
         (
             "refers-size",
-            "pointer to the expected size of the referenced member. The pointer starts at the element that the last \
-             `*` in `refers` matched. In the example above, `/size` therefore means `/layers/*/size`. If `refers` has \
-             no `*`, the pointer starts at the top of the document",
+            "pointer to the size that the referenced member must have. For example, if `refers` is \
+             `/layers/*/digest`, then `/size` selects the key `size` in the same element of `layers`. In general, the \
+             pointer is relative to the element that the last `*` in `refers` matched. If `refers` has no `*`, the \
+             pointer starts at the top of the document",
         ),
         (
             "unless",
-            "pointers to values that make a reference optional, such as `/deleted`. If one of these values is set, and \
-             is neither empty nor false, the referenced member may be missing. These pointers start at the same place \
-             as the pointer in `refers-size`",
+            "pointers to values that make a reference optional. For example, with `/deleted`, the referenced member \
+             may be missing if `deleted` is true. Any value counts as true unless it is null, false or empty. Like \
+             the pointer in `refers-size`, these pointers are relative to the element that the last `*` in `refers` \
+             matched",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),

@@ -23,23 +23,32 @@ use crate::settings::{has_word, parse_setting};
 /// The catalog entry of the probe `certificate`.
 pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     name: "certificate",
-    about: "checks a file with X.509 certificates in PEM or DER format. Each certificate must be well-formed and \
-            valid on the restore date. If its issuer is in the same file, its signature must also be valid",
+    about: "checks a file with X.509 certificates in PEM or DER format. Each certificate must be well-formed. It must \
+            also be valid on the restore date, which is today unless you give `--at`. If the file also contains the \
+            certificate of the issuer, the probe verifies the issuer's signature",
     settings: &[
         ("authority", "`required` means that the file must contain a CA certificate"),
         ("empty", "`allowed` accepts an empty file"),
         (
             "expired",
-            "severity of the finding for an expired certificate. Use `info` if a restore renews the certificate. Use \
-             `error` if a restore refuses expired certificates",
+            "severity of the finding for an expired certificate: `error`, `warning` or `info`. Use `info` if the \
+             product renews the certificate during a restore. Use `error` if the product refuses to restore with an \
+             expired certificate",
         ),
-        ("min-days", "warn if a certificate expires within this many days after the restore date"),
+        (
+            "min-days",
+            "a number of days. veritar warns if a certificate expires within this many days after the restore date",
+        ),
     ],
     facts: &[
         ("encoding", "`PEM` or `DER`"),
         ("certificates", "number of certificates"),
         ("subject", "subject of each of the first 16 certificates, in order"),
-        ("common-name", "common name (CN) in the subject of the first certificate, which is the one that programs use"),
+        (
+            "common-name",
+            "common name (CN) in the subject of the first certificate. Programs use the first certificate in a file \
+             as their own",
+        ),
         ("organization", "organization (O) in the subject of the first certificate"),
         ("organizational-unit", "organizational unit (OU) in the subject of the first certificate"),
         ("issuer", "issuer of each certificate"),
@@ -49,7 +58,7 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("not-after", "end of the validity period of each certificate"),
         ("authority", "`yes` for a CA certificate, otherwise `no`"),
         ("key-algorithm", "algorithm of each public key, such as `RSA` or `P-256`"),
-        ("key-bits", "size of each public key, if known"),
+        ("key-bits", "size of each public key in bits, if known"),
         ("signature-algorithm", "algorithm of each signature, such as `ECDSA with SHA-256`"),
         ("sha256", "SHA-256 fingerprint of each certificate (DER)"),
         ("public-key", "SHA-256 of each public key (SubjectPublicKeyInfo in DER)"),

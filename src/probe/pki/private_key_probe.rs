@@ -19,17 +19,22 @@ use crate::result::{ContentFault, ProbeResult};
 pub(crate) static PRIVATE_KEY: ProbeKind = ProbeKind {
     name: "private-key",
     about: "checks a file with a private key in DER or PEM format (PKCS#8, PKCS#1 or SEC 1). The key may be \
-            encrypted and may have header fields. It must be well-formed, strong enough and internally consistent",
+            encrypted, and its PEM block may have header fields. The key must be well-formed, and its parts must \
+            match each other. The probe also warns if the key is too short to be secure",
     facts: &[
         ("encoding", "`PEM` or `DER`"),
         ("format", "`PKCS#8`, `PKCS#1`, `SEC 1`, `DSA` or `OpenSSH`"),
-        ("algorithm", "key algorithm, such as `RSA`, `P-256` or `Ed25519`; missing if encryption hides it"),
-        ("bits", "key size"),
-        ("encrypted", "`yes` or `no`"),
+        (
+            "algorithm",
+            "key algorithm, such as `RSA`, `P-256` or `Ed25519`; missing if the encryption of the key hides the \
+             algorithm",
+        ),
+        ("bits", "key size in bits"),
+        ("encrypted", "`yes` if the key is encrypted, otherwise `no`"),
         ("encryption", "encryption scheme, if encrypted"),
         ("header", "name of each header field of the PEM block"),
         ("public-key", "SHA-256 of the public key (SubjectPublicKeyInfo in DER)"),
-        ("keys", "number of private keys, if there are several"),
+        ("keys", "number of private keys in the file; only reported if there are several"),
     ],
     ..ProbeKind::new(|input| {
         check_whole(input, |content, result| {

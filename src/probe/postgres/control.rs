@@ -18,9 +18,9 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-control",
-    about: "checks the checksum of PostgreSQL's control file. If the server was stopped, this file also says which \
-            WAL (write-ahead log) the server needs to start. A `[[checksums]]` rule then checks that the archive \
-            contains that WAL",
+    about: "verifies the checksum of PostgreSQL's control file, `global/pg_control`. If the server was stopped for \
+            the backup, this file also says which part of the write-ahead log (WAL) the server needs in order to \
+            start. A `[[checksums]]` rule then checks that the archive contains that part",
     facts: &[
         ("state", "`shut-down` if the server was stopped when the file was copied, otherwise `running`"),
         ("page-checksums", "`on` if tables and indexes have checksums, otherwise `off`; missing before PostgreSQL 11"),

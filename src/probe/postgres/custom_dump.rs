@@ -36,7 +36,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("server-version", "version of the server"),
         ("dump-version", "version of `pg_dump`"),
         ("entries", "number of entries in the table of contents, such as tables, indexes and functions"),
-        ("data-blocks", "number of tables with rows, plus the number of lists of large objects"),
+        (
+            "data-blocks",
+            "number of data blocks. The dump has one for each table with rows, and one for each list of large objects",
+        ),
     ],
     ..ProbeKind::new(|input| Box::new(CustomDumpProbe::new(input)))
 };

@@ -20,8 +20,8 @@ use crate::result::ProbeResult;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-data-file",
     about: "reads `backup_label`, `tablespace_map`, `postgresql.conf`, `postgresql.auto.conf` or `pg_filenode.map` in \
-            a PostgreSQL data directory. From these files, veritar learns which other files the server needs to \
-            start. A `[[checksums]]` rule then checks that they exist",
+            a PostgreSQL data directory. From these files, veritar learns which other files the server needs in order \
+            to start. A `[[checksums]]` rule then checks that those other files exist",
     ..ProbeKind::new(|input| {
         let path = input.path.to_vec();
         check_whole(input, move |bytes, result| check(&path, bytes, result))

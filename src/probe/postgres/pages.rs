@@ -13,10 +13,12 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-pages",
-    about: "checks each page of a PostgreSQL table or index against its checksum. This requires a server that has \
-            data checksums enabled and was stopped for the backup. Only files with names like `16384` or `16384.1` \
-            are checked. The probe also reads the system tables, which list all databases and tables. A \
-            `[[checksums]]` rule then checks that the files of these databases and tables exist",
+    about: "verifies the checksum of each page of a PostgreSQL table or index. The probe checks only the files that \
+            store tables and indexes, which have names like `16384` or `16384.1`. It can verify the pages only if the \
+            server has data checksums enabled, and was stopped for the backup.\n\
+            \n\
+            The probe also reads the system tables, which list all databases and tables. A `[[checksums]]` rule then \
+            checks that the files of these databases and tables exist",
     ..ProbeKind::new(|input: &ProbeInput<'_>| {
         let directory = parent_path(input.path).to_vec();
         Box::new(PagesProbe {

@@ -10,9 +10,10 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-rows",
-    about: "checks the rows of a table in a dump written by `pg_dump --format tar` or `--format directory`. The rows \
-            must end with the line `\\.`. In a dump written with `--inserts`, the last statement must be complete \
-            instead. All rows must have the same number of columns",
+    about: "checks a file with the rows of one table, in a dump written by `pg_dump --format tar` or `--format \
+            directory`. All rows must have the same number of columns. The file must end with the line `\\.`, which \
+            shows that it is complete. A dump written with `--inserts` has no such line. In that case, the last \
+            `INSERT` statement must be complete",
     ..ProbeKind::new(|_| Box::new(RowsProbe::default()))
 };
 

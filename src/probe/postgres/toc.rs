@@ -56,8 +56,8 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
 /// The probe for a list of large objects, in which each line has an OID and a file name.
 pub(crate) static LARGE_OBJECTS: ProbeKind = ProbeKind {
     name: "postgres-large-objects",
-    about: "checks a list of large objects in a dump written by `pg_dump --format tar`. A `[[checksums]]` rule then \
-            checks that the listed files exist",
+    about: "checks the file that lists the large objects in a dump written by `pg_dump --format tar`. Each large \
+            object is stored in a file of its own. A `[[checksums]]` rule then checks that these files exist",
     ..ProbeKind::new(|input| {
         let directory = directory_prefix(input.path);
         check_whole(input, move |bytes, result| check_large_objects(&directory, bytes, result))

@@ -21,12 +21,13 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-key",
-    about: "checks a Swarm node's key file (`swarm-node.key`), which holds the keys of the Raft log",
+    about: "checks the key file of a Swarm node, `swarm-node.key`. On a manager, this file also holds the keys that \
+            encrypt the Raft log, in which the manager stores the state of the Swarm",
     facts: &[
         ("locked", "`yes` if an unlock key is needed, otherwise `no`"),
-        ("kek-version", "version of the unlock key; each rotation increments it"),
-        ("cipher", "encryption of the Raft log's key: `none`, `secretbox` or `fernet`"),
-        ("rotation", "`pending` if the Raft log's key was being rotated"),
+        ("kek-version", "version of the unlock key; it increases each time the unlock key is rotated"),
+        ("cipher", "how the key of the Raft log is itself encrypted: `none`, `secretbox` or `fernet`"),
+        ("rotation", "`pending` if the key of the Raft log was being replaced at the time of the backup"),
     ],
     ..ProbeKind::new(|input| check_whole(input, check))
 };

@@ -23,12 +23,12 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-snapshot",
-    about: "checks a snapshot of a Raft log (`<term>-<index>.snap`): its checksum, and whether its name matches its \
-            content",
+    about: "checks a snapshot of a Raft log, in a file named `<term>-<index>.snap`. The checksum must be correct. The \
+            term and index in the file name must match those in the content",
     facts: &[
         ("index", "index of the last entry in the snapshot"),
-        ("term", "term of that entry"),
-        ("managers", "number of voting members"),
+        ("term", "term of the last entry in the snapshot"),
+        ("managers", "number of servers that have a vote in the Raft cluster"),
     ],
     ..ProbeKind::new(|input| Box::new(SnapshotProbe::new(input)))
 };

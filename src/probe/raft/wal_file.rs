@@ -27,14 +27,14 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-log",
-    about: "checks a WAL file of a Raft log (`<sequence>-<index>.wal`): its checksums, whether entries are missing, \
-            and whether it ends properly",
+    about: "checks one write-ahead log (WAL) file of a Raft log, named `<sequence>-<index>.wal`. Its checksums must \
+            be correct, no log entries may be missing, and the file must end properly",
     facts: &[
         ("sequence", "sequence number of the file, from its name"),
-        ("entries", "number of entries"),
+        ("entries", "number of log entries"),
         ("first-index", "index of the first entry"),
         ("last-index", "index of the last entry"),
-        ("term", "latest term"),
+        ("term", "latest Raft term"),
         ("commit", "index of the last committed entry"),
         ("node", "ID of the Swarm node that wrote the file"),
     ],

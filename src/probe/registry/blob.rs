@@ -17,7 +17,8 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-blob",
-    about: "checks a registry blob. Its SHA-256 must match its path. If the blob is a manifest, everything that it \
+    about: "checks a blob in the storage of a container registry. A blob is a file whose path contains its SHA-256. \
+            The content must have that SHA-256. If the blob is the manifest of an image, all blobs that the manifest \
             refers to must exist",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| {
@@ -29,8 +30,9 @@ pub(super) const KIND: ProbeKind = ProbeKind {
 
 pub(super) const OCI_KIND: ProbeKind = ProbeKind {
     name: "oci-blob",
-    about: "checks a blob of an OCI image layout. Its SHA-256 must match its path. If the blob is a manifest, \
-            everything that it refers to must exist",
+    about: "checks a blob in an OCI image layout, which is a directory of container images. The content must have the \
+            SHA-256 that the path of the blob contains. If the blob is the manifest of an image, all blobs that the \
+            manifest refers to must exist",
     start: |input| {
         let path = BlobPath::parse_in_layout(input.path).ok_or("path is not blobs/sha256/<64 digits>");
         let layout_path = String::from_utf8_lossy(input.path).into_owned();

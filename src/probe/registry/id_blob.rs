@@ -15,9 +15,10 @@ use crate::result::{ContentFault, ProbeResult};
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-id-blob",
-    about: "checks the size and path of a blob that DTR stores under an ID instead of its digest. If the blob is an \
-            image layer, the probe also checks its content. The probe cannot check the digest, because only the \
-            metadata backup contains it",
+    about: "checks a blob that DTR stores under an ID instead of under its digest. The probe checks the size and the \
+            path of the blob. If the blob is an image layer, the probe also checks its content. The probe cannot \
+            compare the blob with its digest, because DTR records that digest only in the separate backup of its \
+            metadata",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(IdBlobProbe::new(input)))
 };

@@ -13,7 +13,8 @@ use crate::result::ProbeResult;
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "oci-index",
-    about: "reads `index.json` of an OCI image layout. All images that it lists must exist and be complete",
+    about: "reads the file `index.json`, which lists the images in an OCI image layout. All of these images must \
+            exist and be complete",
     ..ProbeKind::new(|input| {
         // The namespace is the root directory of the layout, which its blobs also use.
         let namespace = parent_path(input.path).to_vec();

@@ -42,22 +42,27 @@ pub(crate) use utf8::Utf8Check;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "sql-dump",
     about: "checks an SQL dump written by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or \
-            sqlite3. The dump must end with the end marker of its program. All rows of a table must have the same \
-            number of columns. SQL dumps have no checksum, so changed values are not detected",
+            sqlite3. Each of these programs finishes a complete dump with a fixed text, the *end marker*. The dump \
+            must end with that marker. All rows of a table must have the same number of columns. SQL dumps have no \
+            checksum, so the probe cannot detect changed values",
     settings: &[
         (
             "end-marker",
-            "`none` accepts a dump without an end marker, and also an empty file. Use it for programs such as \
-             mydumper",
+            "`none` accepts a dump without an end marker, and also an empty file. Use it for programs that write no \
+             end marker, such as mydumper",
         ),
-        ("database", "name of a database that must be in the dump; for dumps written by `pg_dumpall`"),
+        (
+            "database",
+            "name of a database that must be in the dump. Use this for dumps written by `pg_dumpall`, which contain \
+             several databases",
+        ),
     ],
     facts: &[
         ("program", "the program that wrote the dump, such as `pg_dump`; missing if it is unknown"),
         ("server-version", "version of the database server; missing for SQLite"),
         ("database", "name of the database, if the dump contains only one and states its name"),
         ("tables", "number of tables that the dump creates"),
-        ("rows", "number of rows in `COPY` statements of PostgreSQL"),
+        ("rows", "number of rows in the `COPY` statements of a PostgreSQL dump"),
     ],
     digest: None,
     check_settings: |settings| {

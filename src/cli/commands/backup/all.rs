@@ -50,10 +50,13 @@ pub(crate) struct AllArgs {
     /// TOML file that describes the backups
     ///
     /// The file has a table for each backup: `[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]` or
-    /// `[command]`. Write `[[command]]` for several backups of one kind. The keys in `[common]` apply to all backups.
+    /// `[command]`. For several backups of one kind, repeat the table with double brackets, as in `[[command]]`. The
+    /// keys in `[common]` apply to all backups.
     ///
     /// The keys are the options of `veritar backup` without the leading dashes, such as `keep-within = "36h"`.
-    /// Notification options in the plan apply to each backup, and those on the command line apply to the entire run.
+    ///
+    /// A notification option in the plan, such as `ping`, reports on each backup separately. On the command line, the
+    /// same option reports on the entire run.
     #[arg(long, value_name = "FILE")]
     plan: PathBuf,
     /// Continue with the next backup after a failure
@@ -69,11 +72,13 @@ pub(crate) struct AllArgs {
     #[arg(long, short)]
     verbose: bool,
     /// Print only failures and new warnings
+    ///
+    /// A warning is new if the last good backup did not have it.
     #[arg(long, short)]
     quiet: bool,
     /// Check the plan and send a test notification
     ///
-    /// Every recipient of failure notifications gets the test. No backup runs.
+    /// veritar sends the test to every recipient that would be notified of a failure. It makes no backup.
     #[arg(long, conflicts_with = "dry_run")]
     test_notify: bool,
     /// For the whole run; in the plan, the same options work for each backup

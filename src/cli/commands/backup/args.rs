@@ -30,6 +30,11 @@ const EXAMPLES: &str = r"Examples:
   # Run all backups of a plan
   veritar backup all --plan backups.toml";
 
+const QUIET_HELP: &str = "\
+Print only failures and new warnings
+
+A warning is new if the last good backup did not have it.";
+
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Backup {
@@ -43,7 +48,8 @@ pub(super) enum BackupCommand {
     Product(Box<ProductCommand>),
     /// Run all backups of a plan file
     ///
-    /// The backups run in the order Swarm, UCP, DTR, images, others.
+    /// A plan is a TOML file that describes several backups. veritar always runs them in this order: Swarm, UCP, DTR,
+    /// images, and then all other backups.
     All(AllArgs),
     /// Restart the engine (used internally by `veritar backup swarm`)
     #[command(hide = true)]
@@ -58,11 +64,12 @@ pub(super) enum ProductCommand {
     Swarm(SwarmArgs),
     /// Back up UCP / MKE with its own backup command
     ///
-    /// The command runs in a container on a manager.
+    /// Run veritar on a manager. It starts UCP's backup command there, in a container.
     Ucp(UcpArgs),
     /// Back up UCP / MKE through its HTTPS API
     ///
-    /// UCP writes a file on a manager, and veritar reads that file from a mounted directory.
+    /// The API cannot download a backup. Instead, UCP writes the backup to a directory on a manager. Mount that
+    /// directory on this machine, so that veritar can read the file.
     UcpApi(UcpApiArgs),
     /// Back up the metadata of DTR / MSR 2
     ///
@@ -75,8 +82,8 @@ pub(super) enum ProductCommand {
     Msr(MsrArgs),
     /// Back up the images of a registry
     ///
-    /// The images are read from the volume of a DTR replica, a directory, or a PersistentVolumeClaim. The default is
-    /// the DTR replica on this node.
+    /// By default, veritar reads the images from the Docker volume of the DTR replica on this node. It can also read
+    /// them from a directory or from a PersistentVolumeClaim.
     Images(ImagesArgs),
     /// Back up a file, a directory or the output of a program
     #[command(mut_arg("name", CommandArgs::name))]
@@ -89,6 +96,7 @@ type Redundancy = Option<Percent>;
 
 /// Options of all products.
 #[derive(Debug, ClapArgs)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Print only failures and new warnings").long_help(QUIET_HELP)))]
 pub(super) struct CommonArgs {
     /// Directory to write the archive to
     ///
@@ -97,21 +105,24 @@ pub(super) struct CommonArgs {
     pub(super) to: Target,
     /// Refuse to run unless this directory is mounted
     ///
-    /// Give the mount point that contains the directory of --to.
+    /// Give the mount point of the disk that the directory of --to is on. If that disk is not mounted, the backup fails
+    /// instead of being written to the wrong disk.
     #[arg(long, value_name = "DIRECTORY", help_heading = "Publishing")]
     #[arg(hide_short_help = true)]
     pub(super) require_mount: Option<PathBuf>,
     /// How long to wait if another run has locked the target
     ///
-    /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
+    /// Only one run at a time can use the directory of --to. By default, a second run fails immediately. Give a
+    /// duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "0", help_heading = "Publishing")]
     #[arg(value_parser = values::seconds(0..=u32::MAX))]
     #[arg(hide_short_help = true)]
     pub(super) retry_lock: u32,
     /// File name of the archive, without extension
     ///
-    /// The default consists of the product, version, host and time. The name must be different for every run. To name
-    /// the series instead, use --series.
+    /// By default, the name consists of the product, version, host and time. If you choose the name, use a different
+    /// one for every run, because veritar never overwrites an archive. To give all runs a common name, use --series
+    /// instead.
     #[arg(long = "archive-name", alias = "name", value_name = "NAME")]
     #[arg(hide_short_help = true)]
     pub(super) name: Option<String>,
@@ -122,12 +133,13 @@ pub(super) struct CommonArgs {
     pub(super) compress: String,
     /// Encrypt to the OpenPGP certificates in this file
     ///
-    /// This option can be repeated, and can be combined with a passphrase.
+    /// This option can be repeated. If you also give a passphrase, either the passphrase or a recipient's secret key
+    /// decrypts the archive.
     #[arg(long, value_name = "FILE", help_heading = "Compression and encryption")]
     pub(super) recipient: Vec<PathBuf>,
     /// Version of the OpenPGP encryption format (SEIPD)
     ///
-    /// Version 1 works with gpg. Version 2 is defined in RFC 9580.
+    /// gpg can read version 1. Version 2 is the newer format of RFC 9580.
     #[arg(long, value_name = "VERSION", default_value = "1", help_heading = "Compression and encryption")]
     #[arg(hide_short_help = true)]
     pub(super) seipd: Seipd,
@@ -137,19 +149,23 @@ pub(super) struct CommonArgs {
     #[arg(long, help_heading = "Compression and encryption", conflicts_with = "recipient")]
     pub(super) unencrypted: bool,
     /// Read the stored archive back before writing its receipt
+    ///
+    /// veritar always verifies the archive while it writes it. With this option, it also reads the stored file
+    /// afterwards.
     #[arg(long, help_heading = "Publishing")]
     #[arg(hide_short_help = true)]
     pub(super) read_back: bool,
     /// Protect the archive and its receipt from deletion in S3
     ///
-    /// Give a mode and a duration, such as governance:30d or compliance:12w. Nobody can end a compliance lock early. A
-    /// number without a unit means days.
+    /// Give an S3 Object Lock mode and a duration, such as governance:30d or compliance:12w. A number without a unit
+    /// means days. In the mode compliance, nobody can remove the lock before that time has passed.
     #[arg(long, value_name = "MODE:DURATION", help_heading = "Publishing", value_parser = object_lock)]
     #[arg(hide_short_help = true)]
     pub(super) object_lock: Option<ObjectLock>,
     /// Write PAR2 recovery data of this size, such as 5%
     ///
-    /// The PAR2 files are stored next to the archive. `veritar repair` and `par2` can use them to repair damage.
+    /// The size is a percentage of the size of the archive. veritar stores the PAR2 files next to the archive.
+    /// `veritar repair` and `par2` can use them to repair damage.
     #[arg(long, value_name = "PERCENT", env = "VERITAR_REDUNDANCY", default_value = "none", help_heading = "Publishing", value_parser = values::redundancy)]
     #[arg(hide_short_help = true)]
     pub(super) redundancy: Redundancy,
@@ -157,11 +173,15 @@ pub(super) struct CommonArgs {
     pub(super) keep: KeepArgs,
     /// Name of the series that the archive belongs to
     ///
-    /// By default, the name consists of the product, cluster and host. Set it in containers, whose host name changes.
+    /// A series is the sequence of archives that one backup job writes. By default, its name consists of the product,
+    /// cluster and host. Use this option if veritar runs in a container whose host name changes, so that all its
+    /// archives belong to one series.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "NAME")]
     #[arg(hide_short_help = true)]
     series: Option<String>,
     /// Delete a failed archive instead of keeping NAME.failed
+    ///
+    /// By default, veritar keeps an archive that fails verification, and adds .failed to its file name.
     #[arg(long, help_heading = "Publishing")]
     #[arg(hide_short_help = true)]
     pub(super) discard_failed: bool,

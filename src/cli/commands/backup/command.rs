@@ -34,19 +34,21 @@ const EXAMPLES: &str = r"Examples:
 pub(super) struct CommandArgs {
     /// File or directory to back up
     ///
-    /// If you also give a command, veritar runs it first. It then backs up this path, not the command's standard
-    /// output. If the command created the path, veritar deletes it after the backup.
+    /// You can also give a command that writes to this path. veritar then runs the command first, and backs up the path
+    /// instead of the command's standard output. If the command created the path, veritar deletes the path after the
+    /// backup.
     #[arg(long, value_name = "PATH")]
     path: Option<PathBuf>,
     /// The command as a single string, for plan files
     ///
-    /// Quotes work as in a shell, but the command is not run by a shell.
+    /// You can quote arguments as in a shell. However, veritar runs the command without a shell, so pipes and variables
+    /// do not work.
     #[arg(long, value_name = "COMMAND")]
     #[arg(hide_short_help = true)]
     run: Option<String>,
     /// File extension of the archive, such as sql
     ///
-    /// The default is the extension of the file in --path, or tar for a directory.
+    /// If --path is a file, the default is the extension of that file. If --path is a directory, the default is tar.
     #[arg(long, value_name = "SUFFIX")]
     #[arg(hide_short_help = true)]
     suffix: Option<String>,
@@ -58,8 +60,8 @@ pub(super) struct CommandArgs {
     stdin_file: Option<PathBuf>,
     /// Fail if the command prints nothing for this long
     ///
-    /// Growth of the file or directory in --path also counts as output. Give a duration such as 90s, 10m or 2h. A
-    /// number without a unit means seconds.
+    /// A command that prints nothing does not fail as long as the file or directory in --path keeps growing. Give a
+    /// duration such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
@@ -67,7 +69,8 @@ pub(super) struct CommandArgs {
     pub(super) common: CommonArgs,
     /// Program that writes the backup, and its arguments
     ///
-    /// The program is not run by a shell. For a pipeline, use `bash -c 'set -o pipefail; …'`.
+    /// veritar runs the program without a shell. For a pipeline, use `bash -c 'set -o pipefail; …'`. With pipefail, the
+    /// backup fails if any program in the pipeline fails.
     #[arg(last = true, value_name = "COMMAND", conflicts_with = "run")]
     command: Vec<OsString>,
 }
@@ -77,7 +80,7 @@ impl CommandArgs {
     /// and names the series.
     pub(super) fn name(option: Arg) -> Arg {
         let help = "Name of the data, such as shop";
-        let details = "The archives and their series are named after it, as in shop-HOST-TIME.tar.gpg.";
+        let details = "The archives and their series get this name, as in shop-HOST-TIME.tar.gpg.";
         let option = option.long("name").alias(None).required(true).hide_short_help(false);
         option.help(help).long_help(format!("{help}\n\n{details}"))
     }

@@ -38,7 +38,7 @@ const EXAMPLES: &str = r"Examples:
 pub(super) struct DtrArgs {
     /// Address of the Docker engine, as for `docker -H`
     ///
-    /// By default, the Docker client chooses the address.
+    /// By default, the Docker client uses its own settings, such as DOCKER_HOST.
     #[arg(long, value_name = "URL")]
     #[arg(hide_short_help = true)]
     host: Option<OsString>,
@@ -60,7 +60,8 @@ pub(super) struct DtrArgs {
     dtr_version: Option<String>,
     /// ID of the replica to back up (12 hexadecimal digits)
     ///
-    /// Use the same replica for all backups. The default is the running replica.
+    /// The default is the running replica. Use the same replica for all backups. veritar warns if the previous backup
+    /// came from a different one.
     #[arg(long, value_name = "ID")]
     #[arg(hide_short_help = true)]
     replica: Option<String>,
@@ -83,7 +84,7 @@ pub(super) struct DtrArgs {
     curl: OsString,
     /// Stop DTR's database during the backup
     ///
-    /// This makes the archive more consistent.
+    /// The data then cannot change during the backup, which makes the archive more consistent.
     #[arg(long)]
     #[arg(hide_short_help = true)]
     offline_backup: bool,
@@ -109,19 +110,20 @@ pub(super) struct DtrArgs {
 struct TrustArgs {
     /// PEM file with UCP's CA certificate
     ///
-    /// `curl --insecure https://UCP/ca` downloads the certificate without verifying it. One of --ucp-ca, --pin-ucp-ca
-    /// and --ucp-insecure-tls is required.
+    /// You can download the certificate with `curl --insecure https://UCP/ca`, but that download is not verified. You
+    /// must give one of the options --ucp-ca, --pin-ucp-ca and --ucp-insecure-tls.
     #[arg(long, value_name = "FILE", help_heading = "Trust")]
     ucp_ca: Option<PathBuf>,
     /// Like --ucp-ca, but download the file if it is missing
     ///
-    /// The first download is not verified.
+    /// The first run downloads UCP's CA certificate without verifying it, and saves it in FILE. Later runs use the
+    /// saved certificate.
     #[arg(long, value_name = "FILE", help_heading = "Trust")]
     #[arg(hide_short_help = true)]
     pin_ucp_ca: Option<PathBuf>,
     /// Do not verify UCP's certificate
     ///
-    /// Another server could then obtain the password.
+    /// Another server could then pose as UCP and obtain the administrator's password.
     #[arg(long, help_heading = "Trust")]
     #[arg(hide_short_help = true)]
     ucp_insecure_tls: bool,

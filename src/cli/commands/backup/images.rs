@@ -23,7 +23,7 @@ const EXAMPLES: &str = r"Examples:
 pub(super) struct ImagesArgs {
     /// Docker volume that contains the images
     ///
-    /// The default is the volume of the replica.
+    /// The default is the volume of the DTR replica.
     #[arg(long, value_name = "NAME")]
     volume: Option<String>,
     /// ID of the DTR replica (12 hexadecimal digits)
@@ -34,18 +34,18 @@ pub(super) struct ImagesArgs {
     replica: Option<String>,
     /// Directory that contains docker/registry/v2
     ///
-    /// If you also give --volume, veritar reads the images from this directory, but stores them under the paths that
-    /// they would have in that volume.
+    /// veritar reads the images from this directory. If you also give --volume, that option changes only the paths in
+    /// the archive. The images then get the paths that they would have in that volume.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "replica")]
     directory: Option<PathBuf>,
     /// PersistentVolumeClaim with the images of MSR 3
     ///
-    /// This machine must have access to the volume of the claim.
+    /// The volume that belongs to the claim must be accessible from this machine.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["volume", "replica", "directory"])]
     claim: Option<String>,
     /// Address of the Docker engine, as for `docker -H`
     ///
-    /// By default, the Docker client chooses the address.
+    /// By default, the Docker client uses its own settings, such as DOCKER_HOST.
     #[arg(long, value_name = "URL")]
     #[arg(hide_short_help = true)]
     host: Option<OsString>,

@@ -21,7 +21,7 @@ const EXAMPLES: &str = "Examples:
 pub(super) struct MsrArgs {
     /// Name of the MSR installation
     ///
-    /// The backup command runs in the deployment NAME-api.
+    /// veritar runs MSR's backup command in the Kubernetes deployment NAME-api.
     #[arg(long, value_name = "NAME", default_value = "msr")]
     installation: String,
     /// Leave out the results of vulnerability scans
@@ -31,7 +31,7 @@ pub(super) struct MsrArgs {
     ignore_scan_data: bool,
     /// PersistentVolumeClaim that contains the images
     ///
-    /// This command does not back up the images. It only records in the receipt where they are stored. By default, the
+    /// This command does not back up the images. It only records the name of the claim in the receipt. By default, the
     /// claim has the same name as the installation.
     #[arg(long, value_name = "NAME")]
     #[arg(hide_short_help = true)]

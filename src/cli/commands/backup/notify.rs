@@ -42,9 +42,12 @@ const MAX_SUMMARY_BYTES: usize = 10_000;
 pub(super) struct NotifyArgs {
     /// Command to run after a failure or a new warning
     ///
-    /// The command also runs immediately if the Docker engine fails to restart. It receives the receipt as JSON on
-    /// standard input, and the variables VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY. Quotes work as in a
-    /// shell, but the command is not run by a shell.
+    /// A warning is new if the last good backup did not have it. If the Docker engine fails to restart, veritar also
+    /// runs the command immediately, without waiting for the end of the backup.
+    ///
+    /// The command receives the receipt as JSON on standard input. It also receives the environment variables
+    /// VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY. You can quote arguments as in a shell. However, veritar
+    /// runs the command without a shell, so pipes and variables do not work.
     #[arg(long, value_name = "COMMAND", help_heading = "Notifications")]
     #[arg(hide_short_help = true)]
     pub(super) notify: Option<String>,
@@ -54,13 +57,14 @@ pub(super) struct NotifyArgs {
     pub(super) notify_on: NotifyOn,
     /// Report start, success and failure to this URL
     ///
-    /// Give the ping URL of Healthchecks, or the push URL of Uptime Kuma.
+    /// Give the URL of a monitoring service: the ping URL of Healthchecks, or the push URL of Uptime Kuma.
     #[arg(long, value_name = "URL", help_heading = "Notifications")]
     #[arg(hide_short_help = true)]
     pub(super) ping: Option<String>,
     /// Read the --ping URL from the first line of this file
     ///
-    /// This hides the URL from other users of this machine.
+    /// Anyone who knows the URL can report a success. With this option, other users of this machine cannot see the URL
+    /// in the process list.
     #[arg(long, value_name = "FILE", help_heading = "Notifications", conflicts_with = "ping")]
     #[arg(hide_short_help = true)]
     pub(super) ping_file: Option<PathBuf>,

@@ -26,7 +26,7 @@ const EXAMPLES: &str = "Examples:
 pub(super) struct SwarmArgs {
     /// Address of the Docker engine, as for `docker -H`
     ///
-    /// By default, the Docker client chooses the address.
+    /// By default, the Docker client uses its own settings, such as DOCKER_HOST.
     #[arg(long, value_name = "URL")]
     #[arg(hide_short_help = true)]
     host: Option<OsString>,
@@ -36,53 +36,59 @@ pub(super) struct SwarmArgs {
     docker: OsString,
     /// Command that stops the engine
     ///
-    /// Quotes work as in a shell, but the command is not run by a shell.
+    /// You can quote arguments as in a shell. However, veritar runs the command without a shell, so pipes and variables
+    /// do not work.
     #[arg(long, value_name = "COMMAND", default_value = "systemctl stop docker")]
     #[arg(hide_short_help = true)]
     stop_command: String,
     /// Command that starts the engine
     ///
-    /// It also runs if the backup fails.
+    /// veritar runs this command even if the backup fails.
     #[arg(long, value_name = "COMMAND", default_value = "systemctl start docker")]
     #[arg(hide_short_help = true)]
     start_command: String,
     /// Fail if a command prints nothing for this long
     ///
-    /// This applies to the Docker client and to the stop and start commands. It also limits the wait for the engine
-    /// after its restart. Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
+    /// The limit applies to the Docker client, to --stop-command and to --start-command. veritar also waits at most
+    /// this long for the engine to answer after its restart. Give a duration such as 90s, 10m or 2h. A number without a
+    /// unit means seconds.
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "120", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
     /// Longest engine downtime
     ///
-    /// After this time, veritar starts the engine and the backup fails. Give a duration such as 90s, 10m or 2h. A
-    /// number without a unit means seconds.
+    /// If the engine has been stopped for this long, veritar starts it again, and the backup fails. Give a duration
+    /// such as 90s, 10m or 2h. A number without a unit means seconds.
     #[arg(long, value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
     max_downtime: u32,
     /// Stop the engine even if the swarm loses its quorum
+    ///
+    /// By default, veritar stops the engine only if the other managers keep the quorum. It skips this check in a swarm
+    /// with one or two managers.
     #[arg(long)]
     #[arg(hide_short_help = true)]
     allow_quorum_loss: bool,
     /// Swarm directory to back up
     ///
-    /// The default is `swarm` in the engine's root directory.
+    /// The default is the directory `swarm` in the engine's data directory, usually /var/lib/docker/swarm.
     #[arg(long, value_name = "DIRECTORY")]
     #[arg(hide_short_help = true)]
     directory: Option<PathBuf>,
     /// Path of the Swarm directory inside the archive
     ///
-    /// The default is its path on this machine, without the leading slash.
+    /// The default is the path of the directory on this machine, without the leading slash, such as
+    /// var/lib/docker/swarm.
     #[arg(long, value_name = "PATH")]
     #[arg(hide_short_help = true)]
     prefix: Option<OsString>,
     /// Keep the engine running during the backup
     ///
-    /// The files in the archive can then be inconsistent.
+    /// The engine can then change files while veritar packs them, so the archive may be inconsistent.
     #[arg(long)]
     live: bool,
     /// Do not unlock an autolocked manager after the restart
     ///
-    /// You must then unlock it yourself with `docker swarm unlock`.
+    /// You must then unlock the manager yourself with `docker swarm unlock`.
     #[arg(long)]
     #[arg(hide_short_help = true)]
     leave_locked: bool,

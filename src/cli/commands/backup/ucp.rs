@@ -25,7 +25,7 @@ const EXAMPLES: &str = "Examples:
 pub(super) struct UcpArgs {
     /// Address of the Docker engine, as for `docker -H`
     ///
-    /// By default, the Docker client chooses the address.
+    /// By default, the Docker client uses its own settings, such as DOCKER_HOST.
     #[arg(long, value_name = "URL")]
     #[arg(hide_short_help = true)]
     host: Option<OsString>,
@@ -59,14 +59,15 @@ pub(super) struct UcpArgs {
     selinux: Selinux,
     /// Have UCP write a temporary file to this directory
     ///
-    /// The directory must be on the manager, and writable by nobody:nogroup. veritar reads the file and then removes
-    /// it. This requires UCP 3.2 or later. By default, UCP writes to standard output.
+    /// By default, UCP writes the backup to standard output. With this option, UCP writes a file, which veritar reads
+    /// and then deletes. The directory must be on the manager, and writable by nobody:nogroup. This option requires UCP
+    /// 3.2 or later.
     #[arg(long, alias = "via-folder", value_name = "DIRECTORY")]
     #[arg(hide_short_help = true)]
     via_directory: Option<PathBuf>,
     /// Have UCP encrypt the archive with the passphrase
     ///
-    /// UCP's own restore command can then decrypt the archive.
+    /// By default, veritar encrypts the archive. If UCP encrypts it instead, UCP's own restore command can decrypt it.
     #[arg(long, help_heading = "Compression and encryption", conflicts_with_all = ["recipient", "unencrypted"])]
     encrypt_by_product: bool,
     /// Fail if UCP prints nothing for this long

@@ -37,12 +37,12 @@ pub(super) struct UcpApiArgs {
     url: String,
     /// File with the token of an administrator
     ///
-    /// The first line of the file must be the `auth_token` from POST /auth/login.
+    /// The first line of the file must be the `auth_token` that UCP returns for the request POST /auth/login.
     #[arg(long, value_name = "FILE")]
     token_file: PathBuf,
     /// PEM file with UCP's CA certificates
     ///
-    /// UCP serves its own CA certificate at /ca.
+    /// UCP serves its own CA certificate at `https://HOST/ca`.
     #[arg(long, value_name = "FILE", required_unless_present = "system_ca")]
     ca: Option<PathBuf>,
     /// Trust the CAs of this system instead of --ca
@@ -63,12 +63,13 @@ pub(super) struct UcpApiArgs {
     encrypt_by_product: bool,
     /// Directory on the manager that UCP writes to
     ///
-    /// It must be writable by nobody:nogroup. The default is UCP's own volume.
+    /// The directory must be writable by nobody:nogroup. The default is UCP's own volume.
     #[arg(long, value_name = "PATH")]
     host_path: Option<String>,
     /// Local mount of the directory that UCP writes to
     ///
-    /// Without this option, the archive remains on the manager and is not verified.
+    /// Give the path at which this machine has mounted that directory. veritar reads the archive from there. Without
+    /// this option, the archive remains on the manager and is not verified.
     #[arg(long, value_name = "DIRECTORY")]
     collect: Option<PathBuf>,
     /// Keep the file that UCP wrote

@@ -48,16 +48,17 @@ pub(crate) struct Cat {
     pub(crate) archive: ArchivePath,
     /// Path of the member to write
     ///
-    /// The path can be copied from the output of `veritar list`, and `./x`, `/x` and `x` mean the same member. If
-    /// several members have this path, veritar writes the first one and prints a warning.
+    /// You can copy the path from the output of `veritar list`. A leading `./` or `/` makes no difference. If several
+    /// members have this path, veritar writes the first one and prints a warning.
     ///
-    /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed. Binary data, such as a tar, is not
-    /// written to a terminal, so redirect the output to a file or a pipe.
+    /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed. veritar refuses to write a tar or
+    /// other binary data to a terminal, so redirect the output to a file or a pipe.
     #[arg(value_name = "MEMBER")]
     pub(crate) member: Option<std::ffi::OsString>,
     /// Further volumes of the archive, in order
     ///
-    /// Volumes are the files that `tar --multi-volume` or `split` writes. Put this option after MEMBER.
+    /// An archive can be split into several files, called volumes, by `tar --multi-volume` or `split`. Give the first
+    /// volume as ARCHIVE. Put this option after MEMBER, or veritar would take MEMBER for another volume.
     #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     pub(crate) volumes: Vec<ArchivePath>,
     #[command(flatten)]

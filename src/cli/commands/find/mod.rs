@@ -52,15 +52,15 @@ pub(crate) struct FindArgs {
     /// Name or path of the member, which may contain wildcards
     ///
     /// The wildcards are `*`, `?`, `[…]`, `{a,b}` and `**`, as in rule files. A pattern without a slash matches a name
-    /// in any directory. A pattern must match the complete name, so write `*word*` to search for a part of it. Names
-    /// can be copied from the output of `veritar list`.
+    /// in any directory. A pattern must match the complete name. To search for a part of a name, write `*word*`. You
+    /// can copy names from the output of `veritar list`.
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
     /// Archives, saved listings or directories to search
     ///
-    /// Directories are searched recursively, and `-` is standard input. A listing is the output of
-    /// `veritar list --format jsonl --hash sha256`. If a directory contains no archives, veritar searches the listings
-    /// in it whose names end in `.jsonl`.
+    /// A listing is the saved output of `veritar list --format jsonl --hash sha256`. `-` means standard input. veritar
+    /// searches the archives in each directory and its subdirectories. If a directory contains no archives, veritar
+    /// searches the listings there instead. Their names must end in `.jsonl`.
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     #[command(flatten)]

@@ -64,14 +64,14 @@ pub(crate) struct Job {
 enum Cluster {
     /// Print a script that runs an audit on Docker Swarm
     ///
-    /// This command accepts most options of `veritar audit`. Run the script with bash on a manager. The script exits
-    /// with the exit code of the audit, or with 4 if the job cannot run.
+    /// This command accepts most options of `veritar audit`. Run the script with bash on a manager. The exit code of
+    /// the script is that of the audit. If the job cannot run, the exit code is 4.
     #[command(after_help = SWARM_EXAMPLES)]
     Swarm(JobArgs),
     /// Print a manifest that runs an audit on Kubernetes
     ///
-    /// This command accepts most options of `veritar audit`. The manifest defines an Indexed Job that verifies the
-    /// archives, and a second Job that merges their results into a verdict.
+    /// This command accepts most options of `veritar audit`. The manifest defines two Jobs. The first is an Indexed
+    /// Job, whose pods verify the archives. The second Job merges their results into a verdict.
     #[command(after_help = KUBERNETES_EXAMPLES)]
     Kubernetes(KubernetesArgs),
 }
@@ -143,7 +143,7 @@ struct JobArgs {
 struct KubernetesArgs {
     /// Print CronJobs with this schedule
     ///
-    /// For example, "17 2 * * *" runs the audit at 02:17 each night.
+    /// For example, "17 2 * * *" runs the audit at 02:17 each night. Without this option, the Jobs run only once.
     #[arg(long, value_name = "CRON", value_parser = schedule::checked, help_heading = "Job")]
     schedule: Option<String>,
     #[command(flatten)]

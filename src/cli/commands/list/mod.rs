@@ -64,8 +64,9 @@ pub(crate) struct List {
     pub(crate) archive: ArchivePath,
     /// List only matching members (repeatable)
     ///
-    /// Patterns are written as for `veritar find`, so a pattern without a slash matches a name in any directory. A
-    /// directory selects everything below it. It is an error if a pattern matches no member.
+    /// Patterns are written as for `veritar find`, so a pattern without a slash matches a name in any directory. If a
+    /// pattern matches a directory, veritar lists everything below that directory. If a pattern matches no member, the
+    /// exit code is 1.
     #[arg(long, value_name = "PATTERN", conflicts_with_all = ["anomalies", "layers", "frames"])]
     pub(crate) only: Vec<OsString>,
     #[command(flatten)]
@@ -80,25 +81,26 @@ pub(crate) struct List {
     pub(crate) hash: Option<String>,
     /// Also list digests of the archive file
     ///
-    /// These digests are printed after the members. Each volume has its own digests.
-    /// The algorithms are the same as for --hash.
+    /// veritar prints these digests after the members. If the archive is split into volumes, it prints the digests of
+    /// each volume. The algorithms are the same as for --hash.
     #[arg(long, value_name = "NAMES", conflicts_with_all = ["layers", "frames"], hide_short_help = true)]
     pub(crate) archive_hash: Option<String>,
     #[command(flatten)]
     pub(crate) names: CharsetArgs,
     /// Also list the offset of each member in the file
     ///
-    /// The listing shows how precise each offset is. This requires the format text, json, jsonl or csv.
+    /// In a compressed or encrypted archive, an offset is usually approximate. The listing therefore shows how precise
+    /// each offset is. This option requires the format text, json, jsonl or csv.
     #[arg(long, conflicts_with_all = ["layers", "frames", "inside"], hide_short_help = true, help_heading = STRUCTURE)]
     pub(crate) file_offsets: bool,
     /// List the layers of compression and encryption
     ///
-    /// The layers are listed instead of the members, starting with the outermost.
+    /// veritar lists the layers instead of the members. It starts with the outermost layer.
     #[arg(long, conflicts_with = "anomalies", hide_short_help = true, help_heading = STRUCTURE)]
     pub(crate) layers: bool,
     /// List the raw structure of the tar
     ///
-    /// Each header, payload and run of padding is listed with its offset.
+    /// veritar lists each header, the content of each member, and each stretch of padding, with their offsets.
     #[arg(long, conflicts_with_all = ["anomalies", "layers"], hide_short_help = true, help_heading = STRUCTURE)]
     pub(crate) frames: bool,
     /// List only the members that have findings
@@ -108,13 +110,14 @@ pub(crate) struct List {
     pub(crate) anomalies: bool,
     /// Continue reading after damage
     ///
-    /// The listing shows for each member whether its content is proved, which means that a checksum confirms it.
+    /// The listing then shows which members are proved. A member is proved if a checksum confirms its content.
     #[arg(long, help_heading = DAMAGE)]
     pub(crate) salvage: bool,
     /// Check salvaged members against a listing (repeatable)
     ///
-    /// FILE is an earlier listing from `veritar list --format jsonl --hash sha256`, or a checksum file of the members.
-    /// A member whose digest matches is proved.
+    /// FILE contains digests of the members from before the damage. It can be the output of `sha256sum`, or of
+    /// `veritar list --format jsonl --hash sha256`. If a salvaged member has the digest in FILE, its content is proved
+    /// to be intact.
     #[arg(long, value_name = "FILE", requires = "salvage", hide_short_help = true, help_heading = DAMAGE)]
     pub(crate) listing: Vec<PathBuf>,
     #[command(flatten)]

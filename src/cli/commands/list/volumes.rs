@@ -19,7 +19,8 @@ pub(crate) struct VolumeArgs {
     positional_volumes: Vec<ArchivePath>,
     /// Further volumes of the archive, in order
     ///
-    /// Volumes are the files that `tar --multi-volume` or `split` writes. Put this option after ARCHIVE.
+    /// An archive can be split into several files, called volumes, by `tar --multi-volume` or `split`. Give the first
+    /// volume as ARCHIVE. Put this option after ARCHIVE, or veritar would take ARCHIVE for another volume.
     #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     volumes: Vec<ArchivePath>,
 }

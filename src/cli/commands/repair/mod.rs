@@ -55,25 +55,27 @@ pub(crate) struct RepairArgs {
     pub(crate) archive: ArchivePath,
     /// Further volumes of the archive, in order
     ///
-    /// Volumes are the files that `tar --multi-volume` or `split` writes. Some of them may be missing.
+    /// An archive can be split into several files, called volumes, by `tar --multi-volume` or `split`. Give the first
+    /// volume as ARCHIVE. If some volumes are lost, give those that remain.
     #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
     #[arg(conflicts_with = "digest")]
     volumes: Vec<ArchivePath>,
     /// The file to write, which must not exist
     ///
-    /// It is compressed and encrypted in the same way as the archive.
+    /// The new file is compressed and encrypted in the same way as the damaged archive.
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
     /// Digest of the archive before it was damaged
     ///
-    /// Write it as sha256:HEX or blake3:HEX. If the new file has this digest, the repair is proved. Without this
-    /// option, veritar looks for a digest in the checksum files and the receipt next to the archive.
+    /// Write it as sha256:HEX or blake3:HEX. If the new file has this digest, that proves that the repair is correct.
+    /// Without this option, veritar looks for a digest in the checksum files and the receipt next to the archive.
     #[arg(long, value_name = "ALGORITHM:HEX")]
     digest: Option<String>,
     /// Check salvaged members against a listing (repeatable)
     ///
-    /// FILE is an earlier listing from `veritar list --format jsonl --hash sha256`, or a checksum file of the members.
-    /// A member whose digest matches is proved, and the report shows which members are missing.
+    /// FILE contains digests of the members from before the damage. It can be the output of `sha256sum`, or of
+    /// `veritar list --format jsonl --hash sha256`. If a salvaged member has the digest in FILE, its content is proved
+    /// to be intact. The report also shows which members are in FILE but missing from the archive.
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     listing: Vec<PathBuf>,
     /// Format of the report

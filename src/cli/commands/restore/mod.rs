@@ -58,7 +58,7 @@ pub(crate) struct RestoreArgs {
     paths: Vec<ArchivePath>,
     /// Cluster to restore
     ///
-    /// The start of its identifier is enough.
+    /// The first characters of the cluster's identifier are enough.
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
     /// Parts to restore, separated by commas
@@ -68,12 +68,14 @@ pub(crate) struct RestoreArgs {
     parts: Vec<PartName>,
     /// Directory for the plan and for downloads
     ///
-    /// Archives from object stores are downloaded to this directory. It is deleted when the restore is complete.
+    /// veritar saves the steps of the restore here, so that it can continue after an interruption. It also downloads
+    /// archives from object stores to this directory. veritar deletes the directory when the restore is complete.
     #[arg(long, value_name = "DIRECTORY", default_value = "/var/lib/veritar/restore", hide_short_help = true)]
     work_dir: PathBuf,
     /// Run all steps without confirmation
     ///
-    /// This works only if the audit finds that the newest backups are ready for a restore.
+    /// veritar audits the backups first. This option works only if the audit finds that the newest backups are ready
+    /// for a restore.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]

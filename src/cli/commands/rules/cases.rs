@@ -36,13 +36,15 @@ if an archive cannot be read.";
 pub(crate) struct RulesTest {
     /// Rule set to test (repeatable) [default: auto]
     ///
-    /// Give the ID of a built-in rule set, or a rule file. `auto` detects the product.
+    /// Give the ID of a built-in rule set, or a rule file. With `auto`, veritar selects the rule set that matches each
+    /// archive.
     #[arg(long, value_name = "ID|FILE")]
     pub(crate) rules: Vec<String>,
     /// TOML files with test cases
     ///
-    /// Each `[[case]]` table names an `archive` and its expected `verdict`. The optional keys are `codes` (the expected
-    /// errors and warnings), `at` (the time of the check), `passphrase-file` and `unlock-key-file`.
+    /// Each `[[case]]` table names an `archive` and its expected `verdict`. All other keys are optional. `codes` lists
+    /// the codes of the expected errors and warnings. `at` sets the assumed date of the restore. `passphrase-file` and
+    /// `unlock-key-file` name the files with the secrets that the archive needs.
     #[arg(required = true, value_name = "CASES")]
     pub(crate) cases: Vec<PathBuf>,
 }

@@ -41,15 +41,15 @@ Examples:
 pub(crate) struct RulesInit {
     /// Good backups, or directories that contain them
     ///
-    /// `-` reads standard input. With several backups, the draft requires only what all of them contain. At most 64
-    /// archives are read; if a directory has more, the newest ones are used.
+    /// `-` reads standard input. If you give several backups, the draft requires only the members that all of them
+    /// contain. veritar reads at most 64 archives. If a directory has more, veritar uses the newest 64.
     #[arg(long, value_name = "PATH", required = true, num_args = 1..)]
     #[arg(value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) from: Vec<ArchivePath>,
     /// Require every member of the backups
     ///
-    /// By default, the draft requires databases, configuration files and top-level directories, and lets other files
-    /// come and go. Use this option for backups whose list of members never changes.
+    /// By default, the draft requires databases, configuration files and top-level directories. Other files may be
+    /// missing from later backups. Use this option for backups whose list of members never changes.
     #[arg(long)]
     pub(crate) strict: bool,
     /// ID of the rule set [default: from the file name]

@@ -86,8 +86,9 @@ pub(crate) enum RulesCommand {
     Test(RulesTest),
     /// Draft a rule file from good backups
     ///
-    /// The draft is written to standard output. It requires the databases, configuration files and top-level
-    /// directories of the backups, and lets uploads, logs and caches change. A damaged backup is refused.
+    /// The draft is written to standard output. Its rules require the databases, configuration files and top-level
+    /// directories of the backups. Uploads, logs and caches may change. If one of the backups is damaged, veritar
+    /// writes no draft.
     Init(Box<RulesInit>),
 }
 
