@@ -140,27 +140,27 @@ codes! {
         "Get another copy. If the backup was replaced on purpose, record its new digest.";
     SOURCE_NOT_COMPARED = "source/not-compared", Warning, Inconclusive,
         "recorded digest cannot be read",
-        "The receipt or checksum file next to the archive is damaged or unreadable, so veritar cannot rule out that the archive has changed.",
-        "Check the permissions and content of that file. If it is damaged, create it again.";
+        "The receipt or checksum file next to the archive is damaged or unreadable. veritar therefore cannot tell whether the archive has changed.",
+        "Check the permissions and content of the receipt or checksum file. If that file is damaged, create it again.";
     SOURCE_REPAIRABLE = "source/repairable", Warning, Inconclusive,
         "PAR2 files can repair the archive",
         "The PAR2 files next to the archive have a recovery block for each damaged block, so the original archive can be rebuilt.",
-        "Run `veritar repair ARCHIVE --to FILE`. Keep the damaged archive and the PAR2 files until the new file has passed.";
+        "Run `veritar repair ARCHIVE --to FILE`. Keep the damaged archive and the PAR2 files until the new file has passed `veritar verify`.";
     SOURCE_NOT_REPAIRABLE = "source/not-repairable", Warning, Inconclusive,
         "PAR2 files cannot repair the archive",
         "The PAR2 files next to the archive have too few recovery blocks, are damaged themselves, or were written after the damage.",
         "Get another copy of the archive or the PAR2 files. If there is none, salvage what is readable with `veritar repair ARCHIVE --to FILE`.";
     SOURCE_CHANGED = "source/changed", Error, Inconclusive,
         "directory is in use",
-        "A program is writing to the directory, so its files may be inconsistent with each other. Other findings in the report may only be a result of these writes.",
+        "A program is writing to the directory, so its files may be inconsistent with each other. These writes may also be the cause of other findings in the report.",
         "Stop the program and verify the directory again, or verify a backup of it.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Info, Inconclusive,
         "no digest of this archive is recorded",
-        "veritar found a receipt, checksum file or signature file, but this archive is not listed in it. The archive was therefore not compared with a recorded digest.",
+        "veritar found a receipt, checksum file or signature file, but that file does not list this archive. The archive was therefore not compared with a recorded digest.",
         "If that file should list this archive, create the file again.";
     MANGLED_PAGE = "mangled/error-page", Error, Fail,
         "an HTML or XML error page was saved instead of the backup",
-        "A proxy, server or object store answered the download with an error, which was saved under the backup's name.",
+        "A proxy, server or object store answered the download request with an error page. That page was saved under the backup's name.",
         "Read the page to find the cause. Then download the backup again with a client that fails on HTTP errors, such as `curl --fail`.";
     MANGLED_JSON = "mangled/json-message", Error, Fail,
         "a JSON message was saved instead of the backup",
@@ -168,15 +168,15 @@ codes! {
         "Read the message to find the cause. Then run the backup again and check the HTTP status.";
     MANGLED_LOG = "mangled/log-text", Error, Fail,
         "log text is mixed into the archive",
-        "Standard error was redirected into the archive (`2>&1`), or the backup was read from Docker's log driver. The text shifts the headers, so programs cannot find them.",
-        "Run the backup again without `2>&1`. If it runs in Docker, also use `--log-driver none`. If an archive follows the text, you can remove the text to recover the archive.";
+        "Standard error was redirected into the archive (`2>&1`), or the backup was read from Docker's log driver. Because of the added text, programs cannot find the archive's headers.",
+        "Run the backup again without `2>&1`. If the backup runs in Docker, also use `--log-driver none`. If the text is only at the start of the file, you can remove it to recover the archive.";
     MANGLED_DOCKER_STREAM = "mangled/docker-stream", Error, Fail,
         "file is a raw stream of Docker's attach or logs API",
         "The data is all there, but Docker has split it into frames, which tar programs cannot read. Each frame starts with an 8-byte header: a stream number, three zeros and a big-endian length.",
         "Run the backup again with the docker client. To recover this file, keep only the frames of stream 1 (standard output), and remove their headers.";
     MANGLED_NEWLINES = "mangled/newlines", Error, Fail,
         "line feeds were converted to CR LF",
-        "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. Each byte 0x0A became two bytes, which shifts headers and corrupts binary members.",
+        "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. A carriage return (CR) was inserted before each line feed (LF). The extra bytes shift the headers and corrupt binary members.",
         "Run the backup again without `-t`, or transfer it in binary mode. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_RETURNS = "mangled/carriage-returns", Error, Fail,
         "carriage returns were removed",
@@ -188,19 +188,19 @@ codes! {
         "Upload the original again with `curl --data-binary @FILE` or `curl --upload-file FILE`.";
     MANGLED_ENCODING = "mangled/text-encoding", Error, Fail,
         "bytes were converted to another text encoding",
-        "A program treated the backup as text, and converted or replaced bytes. The file cannot be restored in this form. A common cause is `>` in Windows PowerShell, which writes UTF-16. `>` is safe in cmd.exe and in PowerShell 7.4 or later.",
-        "Run the backup again, and let the program write the file itself (`--output FILE`). If the message gives a command that undoes the conversion, run that command on a copy of the file.";
+        "A program treated the backup as text, and converted or replaced bytes. The file cannot be restored in this form. A common cause is `>` in Windows PowerShell, which writes UTF-16. In cmd.exe and in PowerShell 7.4 or later, `>` is safe.",
+        "Run the backup again, and let the backup program write the file itself (`--output FILE`). If the message gives a command that undoes the conversion, run that command on a copy of the file.";
     MANGLED_SWAPPED = "mangled/swapped-bytes", Error, Inconclusive,
         "each pair of bytes is swapped",
-        "Some old tape drives, and machines with a different byte order, swap bytes. The archive cannot be restored in this form.",
+        "The bytes may have been swapped by an old tape drive, or by a machine with a different byte order. The archive cannot be restored in this form.",
         "Write a corrected copy with `veritar repair ARCHIVE --to FILE` or `dd conv=swab if=ARCHIVE of=FILE`, then verify the copy.";
     MANGLED_BASE64 = "mangled/base64", Error, Inconclusive,
         "archive is base64-encoded",
-        "An API or secret store returned the archive as text. It cannot be restored in this form.",
+        "An API or secret store returned the archive as text. The archive cannot be restored in this form.",
         "Decode the file and pipe the result to `veritar verify -`.";
     MANGLED_HTTP = "mangled/http-response", Error, Fail,
         "HTTP response was saved with its headers",
-        "The HTTP headers come before the archive (`curl --include`), so programs cannot find its start.",
+        "The HTTP headers were saved in front of the archive, as `curl --include` does. Programs therefore cannot find the start of the archive.",
         "Download the backup again without the headers, or remove them with the command in the message.";
     MANGLED_POINTER = "mangled/git-lfs-pointer", Error, Fail,
         "file is a Git LFS pointer, not the backup",
@@ -208,7 +208,7 @@ codes! {
         "Run `git lfs pull`, then verify the file again.";
     MANGLED_ZEROS = "mangled/zeros", Error, Fail,
         "zeros where data is expected",
-        "The file has its full size, but part of its data was never written or was lost. Typical causes are a full disk, a crash, a sparse copy and a failing disk. The system log may show the cause.",
+        "The file has its full size, but part of its data was never written or was lost. Typical causes are a full or failing disk, a crash, and a copy made as a sparse file. The system log may show the cause.",
         "Get another copy, and check the disk. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_OPENSSL = "mangled/openssl-enc", Error, Inconclusive,
         "file was written by `openssl enc`",
@@ -230,22 +230,22 @@ codes! {
         "If you trust the archive, raise the limit named in the message with `--limit NAME=VALUE`.";
     LIMIT_FINDINGS = "limit/findings", Info, Fail,
         "further findings with this code are not listed",
-        "A damaged archive can repeat the same finding a million times.",
+        "A damaged archive can cause the same finding a million times, so veritar lists only a limited number for each code.",
         "To list more, use `--limit findings-per-code=N`.";
 
     // --- archives inside archives ---
     NESTED_CONTAINER = "nested/container", Info, Fail,
         "outer archive was only checked for damage",
-        "The outer archive was read to its end and checked for damage, but no rule set was applied to its other members.",
-        "If the outer archive is a backup itself, also verify it without `--inside`.";
+        "The outer archive was read to its end and checked for damage. Rules were applied only to the inner archive that you selected with `--inside`.",
+        "If the outer archive is itself a backup, verify it again without `--inside`.";
     NESTED_MISSING = "nested/member-missing", Error, Fail,
         "archive given with `--inside` was not found",
-        "The outer archive has no file with this name, so no inner archive was verified. If the outer archive is damaged, the member may come after the damage.",
+        "The outer archive has no file with this name, so no inner archive was verified. If the outer archive is damaged, the file may be in the part that could not be read.",
         "Look up the member's name with `veritar list`.";
     NESTED_TWICE = "nested/member-twice", Error, Fail,
         "member given with `--inside` is replaced by a later member",
-        "Several members are extracted to the same path. veritar read the first one, but a restore keeps the last one. Their names may differ, because a link can lead two names to the same path.",
-        "Extract the archive into an empty directory, and verify the file there. Then find out why the file was stored more than once.";
+        "Several members are extracted to the same path. veritar read the first one, but a restore keeps the last one. The members may have different names, because two names can reach the same path through a link.",
+        "Extract the archive into an empty directory, and verify the extracted file. Then find out why the file was stored more than once.";
     NESTED_INCOMPLETE = "nested/incomplete", Error, Fail,
         "inner archive is incomplete",
         "The inner archive is intact, but lacks members that it should contain. Data would be missing after a restore.",
@@ -262,24 +262,24 @@ codes! {
         "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_CHECKSUM = "gzip/checksum", Error, Fail,
         "gzip CRC-32 mismatch",
-        "Bytes changed after the archive was written. It still decompresses, so damaged members look intact. If all copies have the same damage, the storage may be faulty.",
+        "Bytes changed after the archive was written. The archive still decompresses, so damaged members look intact. If all copies have the same damage, the storage may be faulty.",
         "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_LENGTH = "gzip/length", Error, Fail,
         "gzip length mismatch",
-        "The decompressed size differs from the size in the gzip trailer, so data was lost or added.",
+        "The decompressed size differs from the size that gzip stored at the end of the stream, so data was lost or added.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_HEADER = "gzip/header", Error, Fail,
         "invalid gzip header",
-        "The header was changed. Either reserved flags are set, or its CRC does not match.",
+        "The header was changed. Either it has flags that gzip does not allow, or its checksum does not match.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_MEMBERS = "gzip/members", Info, Fail,
         "several gzip members",
-        "The file consists of several compressed streams, which gzip calls members. Appending to a .gz file has this effect, and so do some parallel compressors. A few programs stop after the first stream.",
-        "No action is needed unless the file should contain only one backup.";
+        "The file consists of several compressed streams, which gzip calls members. This happens when you append to a .gz file, and with some parallel compressors. A few programs stop after the first stream.",
+        "If the file should contain only one backup, check that no second backup was appended. No other action is needed.";
     GZIP_TRAILING = "gzip/trailing-data", Error, Fail,
         "trailing data after the last gzip member",
         "Something was appended to the file, or a transfer wrote too much. Programs disagree on whether such a file is valid.",
-        "Keep the file unchanged, and find out what wrote the extra data. It may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
+        "Keep the file unchanged, and find out what wrote the extra data. That data may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
     GZIP_PADDING = "gzip/padding", Info, Fail,
         "zero padding after the last gzip member",
         "Tapes and block devices pad data to their block size. gzip ignores the padding.",
@@ -296,7 +296,7 @@ codes! {
         "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_CHECKSUM = "compressed/checksum", Error, Fail,
         "checksum mismatch in compressed data",
-        "Bytes changed after the archive was written. It still decompresses, so damaged members look intact. If all copies have the same damage, the storage may be faulty.",
+        "Bytes changed after the archive was written. The archive still decompresses, so damaged members look intact. If all copies have the same damage, the storage may be faulty.",
         "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_LENGTH = "compressed/length", Error, Fail,
         "length mismatch in compressed data",
@@ -305,22 +305,22 @@ codes! {
     COMPRESSED_TRAILING = "compressed/trailing-data", Error, Fail,
         "trailing data after the compressed data",
         "Something was appended to the file, or a transfer wrote too much. Some programs ignore the extra data, and others reject the file.",
-        "Keep the file unchanged, and find out what wrote the extra data. It may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
+        "Keep the file unchanged, and find out what wrote the extra data. That data may be another backup. `veritar repair ARCHIVE --to FILE` copies everything that is readable.";
     COMPRESSED_ZEROS = "compressed/zeros", Warning, Fail,
         "long run of zeros between or after compressed streams",
-        "A crash or a full disk may have left these zeros in place of compressed data. Decompressors skip them as padding. However, real padding would end at the boundary of a tape record, and these zeros do not.",
+        "A crash or a full disk may have left these zeros in place of compressed data. Decompressors skip them as padding. However, real padding ends at a multiple of a tape's record size, and these zeros do not.",
         "Compare the file with another copy, or check that the content is complete.";
     COMPRESSED_PADDING = "compressed/padding", Info, Fail,
         "zero padding after the compressed data",
         "Tapes and block devices pad data to their block size, and xz allows padding. Some decompressors, such as lz4, write all data but then exit with an error because of the zeros. If the archive needs such a decompressor, the finding is a warning.",
-        "No action is needed unless a script relies on the decompressor's exit code. In that case, cut off the zeros: `head -c OFFSET ARCHIVE > FILE`.";
+        "If a script relies on the decompressor's exit code, cut off the zeros: `head -c OFFSET ARCHIVE > FILE`. No other action is needed.";
     COMPRESSED_MEMBERS = "compressed/members", Info, Fail,
         "several compressed streams",
         "Appending to a compressed file creates several streams, and so do most parallel compressors. A few programs stop after the first stream.",
-        "No action is needed unless the file should contain only one backup.";
+        "If the file should contain only one backup, check that no second backup was appended. No other action is needed.";
     COMPRESSED_SKIPPED = "compressed/skippable-frame", Info, Fail,
         "skippable frame in the compressed data",
-        "Parallel compressors and seekable files store their index in such frames. Decompressors ignore them.",
+        "A skippable frame is a block of extra data that decompressors ignore. Some programs store an index there, for parallel or random access.",
         "No action is needed.";
     COMPRESSED_NO_CHECK = "compressed/no-check", Warning, Fail,
         "compressed data has no checksum",
@@ -338,27 +338,27 @@ codes! {
         "Give the passphrase with `--passphrase-file`, `--passphrase-fd` or `--passphrase-command`, or run veritar in a terminal to be asked for it.";
     OPENPGP_PASSPHRASE_WRONG = "openpgp/passphrase-wrong", Error, Inconclusive,
         "wrong passphrase",
-        "The content was not checked, and this passphrase cannot restore the backup. Extra spaces, quotes or newlines in a passphrase file can cause this. The file may also have the wrong encoding. If the passphrase was originally typed in a terminal, save the file as UTF-8.",
-        "Use the passphrase that was current when the backup ran. To try several, repeat `--passphrase-file`.";
+        "The content was not checked, and this passphrase cannot restore the backup. A passphrase file may contain extra spaces, quotes or newlines. That file may also have the wrong encoding. If the passphrase was originally typed in a terminal, save the file as UTF-8.",
+        "Use the passphrase that was current when the backup ran. To try several passphrases, repeat `--passphrase-file`.";
     OPENPGP_KEY_MISSING = "openpgp/key-missing", Error, Inconclusive,
         "archive is encrypted to a key that was not given",
         "The content cannot be checked without the secret key.",
-        "Give the secret key of one of the listed recipients with `--secret-key`.";
+        "Use `--secret-key` to give the secret key of one of the listed recipients.";
     OPENPGP_TRUNCATED = "openpgp/truncated", Error, Fail,
         "OpenPGP message is truncated",
-        "The end of the file is missing, and with it the integrity check. The data that was decrypted therefore cannot be trusted.",
+        "The end of the file is missing. The integrity check is stored there, so the decrypted data cannot be trusted.",
         "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_INTEGRITY = "openpgp/integrity", Error, Fail,
         "OpenPGP integrity check failed",
-        "The file was damaged, or someone with write access to the storage tampered with it. It may still decrypt to something that looks like a tar archive, but none of it can be trusted.",
+        "The file was damaged, or someone with write access to the storage tampered with it. The decrypted data may still look like a tar archive, but none of it can be trusted.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_NO_INTEGRITY = "openpgp/no-integrity", Error, Inconclusive,
         "encrypted message has no integrity protection",
         "Anyone who can write to the storage can change the content without knowing the passphrase. gpg 2.0 (RHEL and CentOS 7) writes such messages by default.",
-        "Verify the file with `--allow-unauthenticated`. veritar then detects damage, but not forgery. To add the protection, decrypt the file with `gpg --ignore-mdc-error`, and encrypt it again with a current gpg.";
+        "Verify the file with `--allow-unauthenticated`. veritar then detects damage, but not deliberate changes. To add the protection, decrypt the file with `gpg --ignore-mdc-error`, and encrypt it again with a current gpg.";
     OPENPGP_MALFORMED = "openpgp/malformed", Error, Fail,
         "malformed OpenPGP message",
-        "No program writes this sequence of packets, so the file is damaged or was assembled by hand.",
+        "An OpenPGP message consists of packets. No program writes packets like those in this file, so it is damaged or was assembled by hand.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     OPENPGP_TRAILING = "openpgp/trailing-data", Error, Fail,
         "trailing data after the OpenPGP message",
@@ -374,15 +374,15 @@ codes! {
         "Find the backup that this file belongs to. If this file is a signature, remove `.sig` or `.asc` from its name to get the name of the backup.";
     OPENPGP_SHORT_PARTIAL = "openpgp/short-partial", Info, Fail,
         "first partial chunk is shorter than 512 bytes",
-        "Go programs wrote such messages before March 2020. gpg reads them, but some libraries reject them.",
+        "Programs written in Go produced such messages before March 2020. gpg reads them, but some libraries reject them.",
         "No action is needed if you restore with gpg or with the product itself.";
     OPENPGP_WEAK_S2K = "openpgp/weak-s2k", Warning, Fail,
         "weak key derivation",
-        "An attacker who has the file can try many passphrases per second, so a short passphrase does not protect it.",
+        "An attacker who has the file can try many passphrases per second, so a short passphrase is easy to guess.",
         "Use a long random passphrase, or encrypt the backup again with gpg's defaults.";
     OPENPGP_TEXT_MODE = "openpgp/text-mode", Info, Fail,
         "message is marked as text",
-        "When gpg decrypts such a message, it removes carriage returns and still exits with 0. This corrupts the archive. The restore command of the product that wrote the backup keeps the carriage returns.",
+        "When gpg decrypts such a message, it removes carriage returns and still exits with 0. The decrypted archive is then corrupt. The product's own restore command keeps the carriage returns.",
         "Restore with the product itself, or decrypt with a program that keeps all bytes.";
     OPENPGP_SIGNATURE = "openpgp/signature", Info, Fail,
         "message is signed, but the signature was not checked",
@@ -398,7 +398,7 @@ codes! {
         "Get another copy. If all copies are the same, find out who has write access to the storage.";
     OPENPGP_SIGNATURE_DOUBTFUL = "openpgp/signature-doubtful", Error, Fail,
         "signature matches, but cannot be trusted",
-        "The key may have been expired or revoked at the time of signing, or the algorithm may allow forgery. The signature may also have been made in text mode, which does not protect line endings.",
+        "The key may have expired or been revoked before the content was signed. The algorithm may allow forgery. Or the signature was made in text mode, which does not protect line endings.",
         "Contact the signer. If your copy of the certificate is old, get the current one.";
     OPENPGP_SIGNATURE_UNKNOWN = "openpgp/signature-unknown", Warning, Fail,
         "signed by an unknown certificate",
@@ -410,32 +410,32 @@ codes! {
         "Check the signature with `gpg --verify`, then verify the archive without `--certificate`.";
     OPENPGP_UNSIGNED = "openpgp/unsigned", Error, Fail,
         "no valid signature from a trusted certificate",
-        "When certificates are given, the archive must be signed with one of them. An attacker may have removed or replaced the signature.",
-        "If this backup should be signed, do not trust this copy. Otherwise, verify it without `--certificate`.";
+        "If you give `--certificate`, the archive must be signed with one of those certificates. An attacker may have removed or replaced the signature.",
+        "If this backup should be signed, do not trust this copy. If your backups are not signed, verify it without `--certificate`.";
     OPENPGP_NOT_ENCRYPTED = "openpgp/not-encrypted", Error, Fail,
         "archive should be encrypted, but is not",
         "The file name indicates encryption, and a passphrase or secret key was given. An attacker who does not know the passphrase may have replaced the backup with an unencrypted one.",
-        "Do not trust this copy until you know who wrote it. If the backup is meant to be signed but not encrypted, check the signature with `--certificate`. If it is meant to be neither, verify it without a passphrase or secret key.";
+        "Do not trust this copy until you know who wrote it. If your backups are only signed, check the signature with `--certificate`. If they are neither signed nor encrypted, verify this one without a passphrase or secret key.";
     OPENPGP_ARMOR_CHECKSUM = "openpgp/armor-checksum", Error, Fail,
         "ASCII armor checksum mismatch",
-        "The text was changed in transit. gpg exits with an error and may write nothing, so a restore can fail even if the content is intact.",
+        "The armor (the text form of the message) was changed in transit. gpg exits with an error and may write nothing, so a restore can fail even if the content is intact.",
         "Get another copy. If there is none, `veritar repair ARCHIVE --to FILE` writes a copy that has a correct checksum.";
     OPENPGP_ARMOR_NO_CHECKSUM = "openpgp/armor-no-checksum", Info, Fail,
         "ASCII armor has no checksum",
-        "The standard allows this. gpg 2.2 writes all of the content, but may still exit with an error.",
-        "No action is needed unless gpg exits with an error. In that case, insert a line with a single `=` before the END line.";
+        "The OpenPGP standard allows armor without a checksum. gpg 2.2 decodes all of the content, but may still exit with an error.",
+        "If gpg exits with an error, insert a line with a single `=` before the END line. No other action is needed.";
 
     OPENPGP_LEADING = "openpgp/leading-text", Warning, Fail,
         "text before the armored message",
         "The text may be the error output of the backup command. gpg skips it without a warning.",
-        "Read the quoted text, then run the backup again with standard error kept separate.";
+        "Read the text that the finding quotes. Then run the backup again, and keep standard error out of the archive.";
     OPENPGP_SKIPPED = "openpgp/skipped-packet", Info, Fail,
         "unknown packet was skipped",
-        "Programs must ignore such packets. They are for private use, or for features that are not needed to read the message.",
+        "The OpenPGP standard tells programs to ignore such packets. The packets are for private use, or for features that are not needed to read the message.",
         "No action is needed.";
     OPENPGP_PADDING = "openpgp/padding", Info, Fail,
         "padding after the compressed data",
-        "Sequoia's `sq` adds padding to hide the length of the content. Programs ignore it.",
+        "Sequoia's `sq` adds padding to hide the length of the content. Programs ignore the padding.",
         "No action is needed.";
 
     // --- tar ---
@@ -449,35 +449,35 @@ codes! {
         "Keep all volumes. Check them together with `veritar list FIRST --volumes NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`.";
     TAR_HEADER = "tar/header", Error, Fail,
         "invalid member header",
-        "The header was changed, or bytes before it were added or removed. Its checksum does not match, so the start of the next member is unknown.",
+        "The header was changed, or bytes before it were added or removed. The header's checksum does not match, so the start of the next member is unknown.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     TAR_END_MISSING = "tar/end-marker-missing", Warning, Fail,
         "no end-of-archive marker",
-        "The archive may be truncated exactly between two members, which tar programs do not report. For example, a program that writes the ustar format stops when it reaches a file of 8 GiB or more. `tar --format=posix` has no such limit.",
+        "The archive may be truncated exactly between two members. tar programs do not report such a loss. For example, a backup in the ustar format can end early at a file of 8 GiB or more. `tar --format=posix` has no such size limit.",
         "Check that the archive has all the files you expect. If in doubt, run the backup again and read its error output.";
     TAR_END_SHORT = "tar/end-marker-short", Warning, Fail,
         "end-of-archive marker has one zero block instead of two",
-        "The archive may be truncated inside its end-of-archive marker. This alone does not mean that a member is missing.",
+        "The archive may be truncated inside its end-of-archive marker. The marker comes after the last member, so all members may still be there.",
         "Compare the file size with that of the original.";
     TAR_LONE_ZERO_BLOCK = "tar/lone-zero-block", Error, Fail,
         "single zero block between members",
         "GNU tar, bsdtar and Python stop at this block, but other programs continue. Which members are restored depends on the program.",
-        "List the archive with the program that will restore it, or create it again.";
+        "List the archive with the program that will restore it, and check that all members appear. Alternatively, create the archive again.";
     TAR_SECOND_ARCHIVE = "tar/second-archive", Error, Fail,
         "second archive after the end-of-archive marker",
-        "A second backup was appended to the file. tar programs stop at the first marker, so they restore the older backup.",
+        "A second backup was appended to the file. tar programs stop at the first marker, so they restore only the older backup.",
         "Split the file at the reported offset, and verify each part separately. The last part is the newest.";
     TAR_INDEX = "tar/index", Info, Fail,
         "index after the end-of-archive marker",
-        "pixz appends an index so that it can extract one member without reading the others. tar programs ignore it.",
+        "The compressor pixz appends an index so that it can extract one member without reading the others. tar programs ignore the index.",
         "No action is needed.";
     TAR_TRAILING = "tar/trailing-data", Warning, Fail,
         "trailing data after the end-of-archive marker",
         "tar programs ignore this data. It may be the rest of a member whose header was lost.",
-        "Keep the file unchanged, and search it for more members with `veritar list --salvage`. Find out what wrote the data.";
+        "Keep the file unchanged, and search it for more members with `veritar list --salvage`. Find out what wrote the extra data.";
     TAR_LONG_PADDING = "tar/long-padding", Warning, Fail,
         "more than 1 MiB of zeros after the end-of-archive marker",
-        "The zeros may be padding for a very large tape record. However, a crash or a full disk can also leave zeros in place of the last members.",
+        "The zeros may be padding for a tape with a very large record size. However, a crash or a full disk can also leave zeros in place of the last members.",
         "Check the members with `veritar list`. If any are missing, get another copy.";
     TAR_ZEROS_AT_END = "tar/zeros-at-end", Error, Inconclusive,
         "many zeros after the end-of-archive marker",
@@ -485,12 +485,12 @@ codes! {
         "Check the members with `veritar list`, and get another copy if any are missing. If none are missing, cut off the zeros and verify the rest: `head -c OFFSET FILE | veritar verify -`.";
     TAR_PARTIAL_BLOCK = "tar/partial-block", Warning, Fail,
         "data after the end-of-archive marker does not end at a 512-byte boundary",
-        "tar programs write only full blocks of 512 bytes, so bytes were lost or added later. The content of a member may also be affected, and tar programs would not notice.",
+        "tar programs write only full blocks of 512 bytes, so bytes were lost or added later. The change may be inside a member, where tar programs would not notice it.",
         "Copy the file again in binary mode, and compare its size and checksum with those of the original.";
     TAR_PADDING = "tar/padding", Warning, Fail,
         "padding after a member is not zero",
-        "tar programs ignore the padding. Some old programs leave uninitialised memory there, but it could also be hidden data.",
-        "No action is needed if the program that wrote the archive is known to do this.";
+        "tar programs ignore the padding. Some old programs fill it with leftover bytes from memory, but someone could also have hidden data there.",
+        "No action is needed if the program that wrote the archive is known to leave such bytes.";
     TAR_PAX_MALFORMED = "tar/pax-malformed", Error, Fail,
         "malformed pax extended header",
         "Programs interpret this header differently, and may even disagree on where the next member begins.",
@@ -501,7 +501,7 @@ codes! {
         "Create the archive again with a different program.";
     TAR_PAX_DELETES = "tar/pax-empty-value", Warning, Fail,
         "empty value in a pax extended header",
-        "The standard says that an empty value deletes an earlier one, but not all programs follow it.",
+        "The standard says that an empty value cancels an earlier value of the same key. Some programs do not follow this rule.",
         "Create the archive again with a different program.";
     TAR_PAX_GLOBAL_NAMES = "tar/pax-global-names", Error, Fail,
         "global pax header sets a path, link target, size or sparse map",
@@ -510,14 +510,14 @@ codes! {
     TAR_PAX_SIZE = "tar/pax-size", Warning, Fail,
         "pax header and member header give different sizes",
         "A program that uses the wrong size reads file content as headers. This can be used to hide one archive in another.",
-        "Create the archive again with a different program. No action is needed if your tar program is known to write two different sizes for members over 8 GiB.";
+        "Create the archive again with a different program.";
     TAR_EXTENSION_REPEATED = "tar/extension-repeated", Error, Fail,
         "conflicting extension headers before one member",
-        "Programs disagree on which header applies.",
+        "An extension header gives details of the next member, such as a long name. Programs disagree on which of these headers applies.",
         "Create the archive again with a different program.";
     TAR_EXTENSION_ORPHAN = "tar/extension-orphan", Error, Fail,
         "extension header without a member after it",
-        "The member is missing. The archive was truncated and then given a new end marker, or it was made by hand.",
+        "An extension header describes the next member, but that member is missing. The archive was truncated and then given a new end marker, or it was made by hand.",
         "Get another copy, or run the backup again.";
     TAR_NUMBER = "tar/number", Error, Fail,
         "invalid number in a header",
@@ -525,7 +525,7 @@ codes! {
         "Get another copy, or run the backup again.";
     TAR_SIZE_OVERFLOW = "tar/size-overflow", Error, Fail,
         "member is too large for the size field of its header",
-        "The field only holds sizes below 8 GiB. Programs read the rest of the content as headers, and lose all later members. The next backup will have the same defect unless its format is changed.",
+        "The field only holds sizes below 8 GiB, so the stored size is too small. Programs read the rest of the content as headers, and lose all later members. The next backup in this format will have the same defect.",
         "Run the backup again in the pax format (`tar --format=posix`) or the GNU format.";
     TAR_NUMBER_FORM = "tar/number-form", Info, Fail,
         "unusual number format in a header",
@@ -533,7 +533,7 @@ codes! {
         "No action is needed.";
     TAR_SIGNED_CHECKSUM = "tar/signed-checksum", Info, Fail,
         "header checksum was computed with signed bytes",
-        "Old HP-UX and Sun programs did this. tar programs accept both kinds of checksum.",
+        "Old HP-UX and Sun programs added up the header's bytes as signed numbers. tar programs accept both signed and unsigned checksums.",
         "No action is needed.";
     TAR_UNKNOWN_TYPE = "tar/unknown-type", Error, Fail,
         "unknown member type (typeflag)",
@@ -549,11 +549,11 @@ codes! {
         "Create the archive again with a different program.";
     TAR_DIRECTORY_WITH_SIZE = "tar/directory-with-size", Warning, Fail,
         "directory with a size",
-        "Old programs store the size of the directory itself in the header. Programs disagree on whether content follows it.",
-        "No action is needed if the listing looks right. Otherwise, create the archive again.";
+        "Old programs store the size of the directory itself in the header. Programs disagree on whether content follows that header.",
+        "Check the members with `veritar list`. If the list looks wrong, create the archive again.";
     TAR_SLASH_FILE = "tar/slash-file", Warning, Fail,
         "regular file with a trailing slash in its name",
-        "Before POSIX, a trailing slash marked a directory. Programs therefore disagree on the type of this member.",
+        "In old tar formats, a trailing slash marks a directory. Programs therefore disagree on whether this member is a file or a directory.",
         "Create the archive again with a different program.";
     TAR_NUL_IN_NAME = "tar/nul-in-name", Error, Fail,
         "NUL byte in a name",
@@ -573,15 +573,15 @@ codes! {
         "Extract this member separately under a shorter name.";
     TAR_SPARSE = "tar/sparse", Info, Fail,
         "sparse member",
-        "The holes of the file are not stored. Its size and digests are those of the full file, with zeros in the holes.",
-        "No action is needed if you extract it with a program that supports sparse files, such as GNU tar or bsdtar.";
+        "A sparse file has holes, which are runs of zeros that the archive does not store. The size and digests that veritar reports include these zeros.",
+        "No action is needed if you extract the member with a program that supports sparse files, such as GNU tar or bsdtar.";
     TAR_SPARSE_MAP = "tar/sparse-map", Error, Fail,
         "invalid map of a sparse member",
         "The map says where in the file the stored bytes belong. If it is wrong, programs stop or restore the bytes at the wrong offsets.",
         "Get another copy, or run the backup again without `--sparse`.";
     TAR_TWO_READINGS = "tar/two-readings", Error, Fail,
         "tar programs disagree about the members or their content",
-        "A restore may produce something other than what was verified. This can be used to hide members from one program and show them to another.",
+        "A restore may produce other files than those that veritar verified. An attacker can use this to hide members from one program and show them to another.",
         "Do not restore this archive. Find out which program wrote it, and create the archive again with a different program.";
     TAR_CHARSET = "tar/charset", Warning, Fail,
         "name in a pax header is not UTF-8",
@@ -598,10 +598,10 @@ codes! {
     TAR_INCREMENTAL = "tar/incremental", Warning, Fail,
         "archive is part of an incremental backup",
         "Unchanged files are in an earlier archive, so this archive alone restores only part of the data.",
-        "Verify and keep all archives back to the last full backup.";
+        "Verify and keep the last full backup and all incremental archives since then.";
     TAR_ACCESS_TIMES = "tar/access-times", Info, Fail,
         "members have an access time instead of a path prefix",
-        "In incremental backups, GNU tar stores a time in the header field that other programs read as a path prefix. Python mistakes the time for a directory name, and BusyBox stops at the first directory.",
+        "In incremental backups, GNU tar stores an access time in each header. Other programs expect the start of the path in that place. Python mistakes the time for a directory name, and BusyBox stops at the first directory.",
         "Extract the archive with GNU tar or bsdtar.";
     TAR_RECOVERED = "tar/recovered", Warning, Fail,
         "members were recovered after damage",
@@ -609,26 +609,26 @@ codes! {
         "Extract what you need, but do not rely on this archive as a backup.";
     TAR_PARTIAL = "tar/partial", Error, Fail,
         "member before the damage may be incomplete",
-        "The next header is not where this member should end. Bytes were lost or added, possibly inside this member.",
-        "Compare the member's digest with that of another copy of the file.";
+        "The next header should directly follow this member, but it is not there. Bytes were lost or added, possibly inside this member.",
+        "Get another copy of the file that this member contains, and compare the digests of the two files.";
     SALVAGE_UNPROVED = "salvage/unproved", Error, Inconclusive,
         "archive was salvaged from a damaged one",
-        "`veritar repair` wrote this archive from the data that it could recover. Its new checksums are valid, but members may be wrong or missing.",
-        "The `.members.txt` file next to the archive says which members are proved. Check all other members, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
+        "`veritar repair` wrote this archive from the data that it could recover. The archive has new, valid checksums, but members may be wrong or missing.",
+        "The `.members.txt` file next to the archive says which members are proved, that is, confirmed by an original checksum. Check all other members, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
     TAR_NO_MEMBERS = "tar/no-members", Error, Fail,
         "archive is empty",
         "The file is a valid tar archive, but contains only an end-of-archive marker. It restores nothing.",
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled. For an archive of an unknown product, the finding is an error, even with `--allow-unknown`. With `--rules none`, it remains a warning.",
+        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled. If no rules match the archive, the finding is an error, even with `--allow-unknown`. If you give `--rules none`, it is only a warning.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
     CPIO_TRUNCATED = "cpio/truncated", Error, Fail,
         "cpio archive is truncated",
         "The archive ends before its end marker (TRAILER!!!), so all members after this point are missing.",
-        "Copy the file again from its source. If it is one of several volumes, check them together with `veritar list FIRST --volumes NEXT…`.";
+        "Copy the file again from its source. If the file is one of several volumes, check all volumes together with `veritar list FIRST --volumes NEXT…`.";
     CPIO_HEADER = "cpio/header", Error, Fail,
         "invalid cpio header",
         "The header was changed, or bytes before it were added or removed. The start of the next member is unknown.",
@@ -640,36 +640,36 @@ codes! {
     CPIO_PARTIAL = "cpio/partial", Error, Fail,
         "cpio member may be incomplete",
         "The damage next to this member may have changed or removed some of its content.",
-        "Compare the member's digest with that of another copy of the file.";
+        "Get another copy of the file that this member contains, and compare the digests of the two files.";
     CPIO_RECOVERED = "cpio/recovered", Warning, Fail,
         "cpio members were recovered after damage",
         "The headers of these members are valid, but other members may have been lost.",
         "Extract what you need, but do not rely on this archive as a backup.";
     CPIO_VARIANT = "cpio/variant", Info, Fail,
         "variant of cpio",
-        "The message says which variant of the cpio format the archive uses. Most changed bytes go unnoticed in all variants. None has a checksum for headers, and only the variant `crc` has a weak checksum for content.",
-        "Keep a digest of the archive, or compress it with a checksum.";
+        "The message says which variant of the cpio format the archive uses. In every variant, most changed bytes go unnoticed, because the headers have no checksum. Only the variant `crc` has a checksum for content, and that checksum is weak.",
+        "Keep a digest of the archive, or compress it in a format that has a checksum, such as gzip.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
-        "cpio programs stop after the first archive. Linux extracts all archives in an initramfs, and veritar also reads all of them. For the variants binary and odc, the finding is a warning.",
-        "No action is needed for an initramfs. Otherwise, split the file at the reported offset to extract each part.";
+        "cpio programs stop after the first archive. veritar reads all of them, as Linux does in an initramfs. An initramfs never uses the cpio variants `binary` and `odc`, so for these the finding is a warning.",
+        "No action is needed for an initramfs. Split any other file at the reported offset, and extract each part separately.";
     CPIO_ZEROS = "cpio/zeros", Warning, Fail,
         "long run of zeros between or after cpio archives",
-        "A crash or a full disk may have left these zeros in place of an archive. Programs skip them as padding. However, real padding would end at the boundary of a tape record, and these zeros do not.",
+        "A crash or a full disk may have left these zeros in place of an archive. Programs skip them as padding. However, real padding ends at a multiple of a tape's record size, and these zeros do not.",
         "Compare the file with another copy, or check that no members are missing.";
     CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
         "trailing data after a cpio archive",
-        "Old programs fill the last record with leftover data. Trailing data of 32 KiB or more may instead be another archive that was not checked. The finding is then an error.",
+        "Old programs fill the last block of the archive with leftover data. If there are 32 KiB or more, the data may be another archive that was not checked. The finding is then an error.",
         "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
 
     // --- volumes ---
     VOLUME_SEQUENCE = "volume/sequence", Error, Fail,
         "volume is missing or in the wrong order",
         "A volume does not continue where the previous one ended, so the remaining members were not read.",
-        "Give all volumes in the correct order. If one is lost, list the volumes after it separately.";
+        "Give all volumes in the correct order. If a volume is lost, run `veritar list` separately on the volumes that follow it.";
     VOLUME_STALE_HEADER = "volume/stale-header", Warning, Fail,
         "volume header refers to an earlier position in the archive",
-        "The volume has the right number, but an outdated header. GNU tar sometimes writes such headers, mostly in the pax format, and then rejects the volume.",
+        "The volume has the right number, but an outdated header. GNU tar sometimes writes such headers, mostly in the pax format. It then rejects its own volume during a restore.",
         "Extract the archive with `veritar cat FIRST --volumes NEXT… | tar --extract`.";
     VOLUME_DOUBTFUL = "volume/doubtful", Warning, Fail,
         "files may not be consecutive parts of one archive",
@@ -683,7 +683,7 @@ codes! {
         "Do not extract the archive as root. Create it again with relative paths.";
     ENTRY_DUPLICATE = "entry/duplicate", Warning, Fail,
         "duplicate member",
-        "Several members have the same name. Extracting the archive keeps the last one, but a program that searches for the name may read the first one.",
+        "Several members have the same name. A restore keeps the last one, but a program that searches for the name may read the first one.",
         "Find out which of the members you need, or run the backup again.";
     ENTRY_WRITTEN_OUTSIDE = "entry/written-outside", Error, Fail,
         "member is written through a link to a path outside the extraction directory",
@@ -695,11 +695,11 @@ codes! {
         "Check that the link points to the place where the file should be restored. After a restore, check that the link still exists.";
     ENTRY_LINK_OUTSIDE = "entry/link-outside", Warning, Fail,
         "symbolic link points out of the extraction directory",
-        "The link's target is not in the archive. A second archive that is extracted into the same directory could write through the link.",
-        "No action is needed if you restore to the original location. Otherwise, extract into an empty directory, and extract no other archive there.";
+        "The link's target is not in the archive. A second archive that is extracted into the same directory could use the link to write files outside that directory.",
+        "No action is needed if you restore to the original location. To restore elsewhere, extract into an empty directory, and extract no other archive there.";
     ENTRY_LINK_LOOP = "entry/link-loop", Warning, Fail,
         "symbolic links form a loop or a chain that is too long",
-        "Nothing can be opened through these links. A program that checks for unsafe paths may stop following such a chain, and wrongly accept the path. If a member's path leads through them, veritar cannot tell where the member would be written. The finding is then an error.",
+        "Nothing can be opened through these links. They can also mislead a program that checks for unsafe paths. If a member's path contains one of these links, veritar cannot tell where the member would be written. The finding is then an error.",
         "Find out how the links were created.";
     ENTRY_HARDLINK = "entry/hardlink-target", Error, Fail,
         "hard link to a missing file",
@@ -707,7 +707,7 @@ codes! {
         "Run the backup again with the entire directory tree in one archive. Find out why the target was left out.";
     ENTRY_KIND_CHANGED = "entry/kind-changed", Error, Fail,
         "two members of different types have the same path",
-        "A file and a directory cannot have the same path. Programs stop, or drop one of them with its content.",
+        "A file and a directory cannot have the same path. Programs either stop, or leave out one of the two members and its content.",
         "Find out which of the members you need, or run the backup again.";
     ENTRY_COLLISION = "entry/collision", Warning, Fail,
         "paths differ only in case, Unicode form, or trailing dots and spaces",
@@ -719,23 +719,23 @@ codes! {
         "No action is needed unless you restore on Windows.";
     ENTRY_SPECIAL = "entry/special-file", Warning, Fail,
         "archive contains device files",
-        "A restore as root creates the devices, and any user who can open a block device can read and write its disk. For pipes and whiteouts, the finding is only a note. A whiteout is the device 0/0, which marks a deleted file in an overlay file system.",
-        "No action is needed for a full system backup. Otherwise, find out where the device files come from.";
+        "If root restores the archive, the device files are created. Any user who can open a block device can then read and write that disk. The finding is only a note for pipes, and for the device 0/0, which marks a deleted file in an overlay file system.",
+        "No action is needed for a full system backup. For any other backup, find out where the device files come from.";
     ENTRY_SET_ID = "entry/set-id", Warning, Fail,
         "setuid or setgid files",
-        "A restore as root creates programs that any user can run with the privileges of their owner.",
-        "No action is needed for a full system backup. Otherwise, remove these bits, or extract without permissions.";
+        "If root restores the archive, any user can run these programs with the privileges of the file's owner or group.",
+        "No action is needed for a full system backup. For any other backup, remove the setuid and setgid bits, or extract the files without their stored permissions.";
     ENTRY_OPEN = "entry/world-writable", Warning, Fail,
         "world-writable files or directories",
         "After a restore, any user can change these files. Directories with the sticky bit are not reported.",
-        "Restrict the permissions after the restore, and find out who changed them.";
+        "Restrict the permissions after the restore, and find out who changed the original permissions.";
     ENTRY_ODD_NAME = "entry/odd-name", Warning, Fail,
         "misleading name",
-        "The name contains a control character, a line feed, an escape sequence or a bidirectional mark. A terminal may show a different name, and a script may read one name as two. A name that starts with `-` or `~` causes only a note.",
-        "Inspect the names with `veritar list`, which escapes them. In commands, put `./` before a name that starts with `-` or `~`.";
+        "The name contains a control character, a line feed, an escape sequence or a character that changes the direction of text. A terminal may show a different name, and a script may read one name as two. Names that start with `-` or `~` are also reported, but only as a note.",
+        "Inspect the names with `veritar list`, which shows such characters in escaped form. In commands, put `./` before a name that starts with `-` or `~`.";
     ENTRY_TIME = "entry/time", Warning, Fail,
         "modification time in the future",
-        "A clock was wrong when the file was written, or is wrong now. Programs that copy only newer files will never replace this one. veritar also reports times before 1970, because some file systems cannot store them. These cause only a note.",
+        "A clock was wrong when the file was written, or is wrong now. Programs that copy only newer files will not replace this file. Times before 1970 are also reported, but only as a note, because some file systems cannot store them.",
         "Check the clocks of this machine and of the one that was backed up.";
 
     // --- rules ---
@@ -749,7 +749,7 @@ codes! {
         "Check the exit status and error output of the command that wrote the member, then run the backup again.";
     CONTENT_NOT_CHECKED = "content/not-checked", Info, Inconclusive,
         "content of a member could not be checked",
-        "The member may be a backup, but it is encrypted with a different passphrase or key, or veritar does not read its format.",
+        "The member may be a backup, but veritar cannot read it. Either it is encrypted with a different passphrase or key, or its format is not supported.",
         "Give the passphrase or key, or extract the member and test it with a program for its format.";
     RULES_CONTENT = "rules/content", Info, Fail,
         "the databases and dumps that were found are complete, but no rules describe the archive",
@@ -761,20 +761,20 @@ codes! {
         "To choose the rule set yourself, use `--rules ID`.";
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
         "the rules of a second product find errors in the same members",
-        "The archive must pass the rules of every product that is recognised in it. Without this requirement, someone could add a member to make veritar select less strict rules.",
-        "Review the errors of that rule set. If the archive is a backup of only one product, choose its rule set with `--rules ID`.";
+        "The archive must pass the rules of every product that veritar recognises in it. If one rule set were enough, someone could add a member to make veritar select less strict rules.",
+        "Review the errors that the second product's rules found. If the archive is a backup of only one product, choose that product's rule set with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
         "another directory in the archive is not a usable backup",
-        "The archive has a second copy of the product's directory, such as `swarm.old`. That copy could not be used for a restore. The verdict applies only to the directory that the product uses.",
-        "Restore only the directory that the product uses. If you need the other one, archive and verify it separately.";
+        "The archive has a second copy of the product's directory, such as `swarm.old`. That copy does not pass the rules. The verdict applies only to the directory that the product uses.",
+        "Restore only the directory that the product uses. If you need the second copy, archive and verify it separately.";
     RULES_IDLE = "rules/nothing-applied", Error, Inconclusive,
         "no rule of the rule set matched anything",
         "All rules in the set are optional and none matched, so the rule set checked nothing.",
         "Run `veritar rules show ID`, and check that the rule set is meant for this kind of archive.";
     RULES_NOT_JUDGED = "rules/not-judged", Warning, Fail,
         "completeness was not checked",
-        "The archive could not be read to its end, so veritar cannot tell which members the backup really lacks.",
-        "Get an intact copy, and verify that.";
+        "The archive could not be read to its end, so a member that seems to be missing may be in the unread part.",
+        "Get an intact copy, and verify that copy.";
     RULE_MISSING = "rule/missing", Error, Fail,
         "required member is missing",
         "A restore needs this member.",
@@ -782,18 +782,18 @@ codes! {
     RULES_MISPLACED = "rules/misplaced", Error, Fail,
         "backup is in a subdirectory of the archive",
         "The product expects the backup at the top level of the archive, and will not find it.",
-        "Archive the content of the directory instead of the directory itself: `tar -C DIRECTORY -cf FILE .`.";
+        "Pack the content of the directory instead of the directory itself: `tar -C DIRECTORY -cf FILE .`.";
     RULE_TOO_MANY = "rule/too-many", Error, Fail,
         "more members than the rule allows",
         "The archive contains something unexpected, or two backups.",
         "List the archive with `veritar list`, and compare it with a good backup.";
     RULE_FORBIDDEN = "rule/forbidden", Error, Fail,
         "forbidden member is present",
-        "The backup was taken from the wrong place, or while the source was in the wrong state.",
-        "Read the rule to find out what this member indicates.";
+        "The backup was taken from the wrong place, or while the product was in the wrong state.",
+        "Read the rule with `veritar rules show ID` to find out why this member is forbidden.";
     RULE_KIND = "rule/kind", Error, Fail,
         "member has the wrong type",
-        "A link or directory in place of a file does not restore the file's content.",
+        "For example, if the archive has a link or directory in place of a file, the file's content cannot be restored.",
         "Inspect the member with `veritar list`, then run the backup again.";
     RULE_SIZE = "rule/size", Error, Fail,
         "member size is outside the allowed range",
@@ -801,8 +801,8 @@ codes! {
         "Inspect the member with `veritar list`, then run the backup again.";
     RULE_MODE = "rule/mode", Warning, Fail,
         "member permissions are too open",
-        "After a restore, more users than intended can read the file, which may be a private key.",
-        "Restrict the permissions after the restore, and find out who changed them.";
+        "After a restore, more users than intended can read the file. It may contain a secret, such as a private key.",
+        "Restrict the permissions after the restore, and find out who changed the original permissions.";
     RULE_ENTRIES = "rule/entries", Error, Fail,
         "too few members",
         "The backup probably ended early. A crash between two members leaves an archive that is valid but incomplete.",
@@ -810,7 +810,7 @@ codes! {
     RULE_NOT_ENCRYPTED = "rule/not-encrypted", Warning, Fail,
         "archive is not encrypted",
         "Backups often contain private keys, password hashes or personal data, which are exposed to anyone who can read the file.",
-        "Encrypt the archive. If others could read it, treat the secrets in it as disclosed.";
+        "Encrypt the archive. If other people had access to the file, treat the secrets in it as disclosed.";
     RULE_UNMATCHED = "rule/unmatched", Info, Fail,
         "optional rule matched nothing",
         "This is not a failure, but the rule checked nothing.",
@@ -822,7 +822,7 @@ codes! {
     // --- content of members ---
     PROBE_HARD_LINK = "probe/hard-link", Error, Inconclusive,
         "content of a hard link was not checked under this name",
-        "A hard link has no content of its own. veritar checked the content under the name of the link's target, but different rules may apply to that name.",
+        "A hard link has no content of its own. veritar checked the content only with the rules for the link's target. The rules for the link's own name may be different.",
         "Create the backup with `tar --hard-dereference`, which stores the content under each name. If the links are expected, use `--severity probe/hard-link=warning`.";
     PROBE_TOO_LARGE = "probe/too-large", Error, Inconclusive,
         "member is too large to check its content",
@@ -830,43 +830,43 @@ codes! {
         "If you trust the archive, raise the limit with `--limit probe-bytes=N`.";
     RAFT_LOG_DAMAGED = "raft/log-damaged", Error, Fail,
         "Raft log file is damaged",
-        "Docker reads the log when it starts. It will refuse to start, or drop everything after the damage.",
-        "Run the backup again with Docker stopped, or use a backup of another manager, which has the same log.";
+        "The Raft log holds the state of the Swarm. Docker will refuse to start, or drop everything in the log after the damage.",
+        "Run the backup again with Docker stopped, or use a backup of another manager. All managers have the same log.";
     RAFT_LOG_CUT = "raft/log-cut", Error, Fail,
         "Raft log file is truncated",
         "An unknown number of changes after this point are missing.",
         "Run the backup again with Docker stopped, and check whether the disk was full.";
     RAFT_LOG_TORN = "raft/log-torn", Warning, Fail,
         "last record of the Raft log is incomplete",
-        "The machine stopped during a write, or the file was copied during one. Docker drops this record when it starts, so the backup can be restored, but the last change is lost.",
+        "The machine stopped during a write, or the file was copied during a write. Docker drops the incomplete record when it starts. The backup can be restored, but the last change is lost.",
         "Stop Docker before the next backup.";
     RAFT_LOG_SHORT = "raft/log-short", Warning, Fail,
         "last Raft log file has no preallocated space",
-        "Docker reserves free space at the end of this file. That space is missing, so the file may be truncated and lack the last changes. Docker itself shortens the file when it repairs the log after a crash, and leaves a `.wal.broken` copy. If the backup has that copy, the finding is only a note.",
-        "Compare the size with that of the file on the manager, or search the manager's log for `repaired`. If Docker repaired the file, no action is needed.";
+        "Docker reserves free space at the end of this file. That space is missing, so the file may be truncated and lack the last changes. The space is also missing after Docker has repaired the log. A repair leaves a `.wal.broken` file. If the backup has such a file, the finding is only a note.",
+        "Compare the file's size with the original on the manager, or search the messages of dockerd there for `repaired`. If Docker repaired the file, no action is needed.";
     RAFT_LOG_MISSING = "raft/log-missing", Error, Fail,
         "Raft log file is missing",
         "Docker reads the snapshot, and then the log files in numerical order. It refuses to start if there is a gap in that sequence. If only the last file is missing, Docker starts, but the latest changes are lost.",
         "Look for the file on the manager, and run the backup again.";
     RAFT_LOG_MIXED = "raft/log-mixed", Error, Fail,
         "Raft log files do not belong together",
-        "Each log file continues the checksum of the previous one, but this file does not. A file was truncated or replaced, or comes from another node or time. Docker will refuse to start.",
+        "Each log file must start with the last checksum of the previous file, but this one does not. One of the two files was truncated or replaced, or comes from another node or time. Docker will refuse to start.",
         "Run the backup again with Docker stopped. Never mix files from different managers or days.";
     RAFT_STRAY_BYTES = "raft/stray-bytes", Warning, Fail,
         "unexpected data in the unused part of a Raft log file",
-        "Docker writes only zeros there, and ignores other data. The data does not look like a lost log entry, but it shows that the file was changed. Possible causes are a copy made while Docker was running, a failing disk, or an editor.",
+        "Docker writes only zeros in this part, so something else changed the file. The data does not look like a lost log entry, and Docker ignores it. Possible causes are a failing disk, an editor, or a copy made while Docker was running.",
         "Find out what changed the file, then run the backup again.";
     RAFT_ENTRIES_MISSING = "raft/entries-missing", Error, Fail,
         "committed Raft log entries are missing",
-        "The log says that more entries were committed than it contains, so its end is missing. Docker will refuse to start.",
+        "The log records how many entries were committed. It contains fewer entries than that, so its end is missing. Docker will refuse to start.",
         "Run the backup again with Docker stopped.";
     RAFT_WRONG_NAME = "raft/wrong-name", Error, Fail,
         "Raft file has the wrong name",
-        "Docker uses the file names to find the newest snapshot and the order of the log, so it will read the wrong file or none.",
+        "Docker uses the file names to find the newest snapshot and to put the log files in order. With this name, it will read the wrong file, or find no file.",
         "Rename the file as the message says, and find out who changed its name.";
     RAFT_SNAPSHOT_DAMAGED = "raft/snapshot-damaged", Warning, Fail,
         "Raft snapshot is damaged",
-        "Docker sets this snapshot aside, and starts from the previous one or from the start of the log. This works only if the log reaches back that far. If it does not, veritar reports a separate error.",
+        "Docker sets this snapshot aside, and starts from the previous one or from the start of the log. The log must then contain all changes since that point. If changes are missing, veritar reports a separate error.",
         "Check the disk that the backup was taken from, and run the backup again.";
     RAFT_SNAPSHOT_BROKEN = "raft/snapshot-broken", Warning, Fail,
         "Docker has set a damaged snapshot aside",
@@ -874,11 +874,11 @@ codes! {
         "Check the machine's hardware, and make sure that the newest snapshot and log are intact.";
     RAFT_SNAPSHOT_MISSING = "raft/snapshot-missing", Error, Fail,
         "Raft snapshot is missing",
-        "The log continues from a snapshot, and the earlier entries were deleted. The cluster state cannot be rebuilt without the snapshot.",
+        "The log contains only the changes since a snapshot, because the earlier entries were deleted. The cluster state cannot be rebuilt without that snapshot.",
         "Look for the directory `snap-v3-encrypted` on the manager, and run the backup again.";
     RAFT_SNAPSHOT_UNKNOWN = "raft/snapshot-unknown", Error, Fail,
         "Raft log does not continue from the newest snapshot",
-        "Docker records every snapshot in the log first, but this one is not recorded. The snapshot and the log therefore come from different times or nodes. This can happen if they are copied while Docker runs. Docker will refuse to start.",
+        "Docker mentions every snapshot in the log, but this log does not mention the newest snapshot. The snapshot and the log therefore come from different times or nodes. This can happen if they are copied while Docker runs. Docker will refuse to start.",
         "Run the backup again with Docker stopped.";
     RAFT_NOT_AUTHENTIC = "raft/not-authentic", Error, Fail,
         "Raft data cannot be decrypted with the node's key",
@@ -886,11 +886,11 @@ codes! {
         "Do not restore this backup. Run the backup again with Docker stopped.";
     SWARM_KEY_DAMAGED = "swarm/key-damaged", Error, Fail,
         "Swarm node key file is damaged",
-        "This file contains the node's identity and the only copy of the key to the Raft log. Nothing in the backup can be decrypted without it.",
+        "This file contains the node's identity and the only copy of the key that decrypts the Raft log. Nothing in the backup can be decrypted without this file.",
         "Run the backup again.";
     SWARM_RAFT_KEY_MISSING = "swarm/raft-key-missing", Error, Fail,
         "Swarm node key file has no Raft key",
-        "Managers store the Raft key in a header of `swarm-node.key`. This file comes from a worker, or a program rewrote it without the header.",
+        "The Raft key decrypts the state of the Swarm. Managers store it in a header of `swarm-node.key`. Either this file comes from a worker, or a program removed the header.",
         "Run the backup again on a manager, and copy the file unchanged.";
     SWARM_KEY_IN_CLEAR = "swarm/key-in-clear", Info, Fail,
         "Raft key is not encrypted",
@@ -903,10 +903,10 @@ codes! {
     SWARM_UNLOCK_KEY_NEEDED = "swarm/unlock-key-needed", Error, Inconclusive,
         "Swarm is locked, and no unlock key was given",
         "The encrypted data cannot be checked or restored without the unlock key, which is not part of any backup.",
-        "Give the key with `--unlock-key-file`. To print it, run `docker swarm unlock-key` on a running manager.";
+        "Give the key with `--unlock-key-file`. To print the key, run `docker swarm unlock-key` on a running manager.";
     SWARM_UNLOCK_KEY_WRONG = "swarm/unlock-key-wrong", Error, Inconclusive,
         "wrong unlock key",
-        "The key was rotated (`docker swarm unlock-key --rotate`) before or after this backup. A restore needs the key that was valid at the time.",
+        "The key was rotated (`docker swarm unlock-key --rotate`) before or after this backup. A restore needs the key that was valid when the backup ran.",
         "Use the unlock key that was valid when the backup ran.";
     SWARM_CIPHER_UNKNOWN = "swarm/cipher-unknown", Error, Inconclusive,
         "unknown cipher for the Swarm's keys or log",
@@ -914,7 +914,7 @@ codes! {
         "Check for a newer version of veritar.";
     SWARM_STATE_DAMAGED = "swarm/state-damaged", Error, Fail,
         "Swarm state file is damaged",
-        "When Docker starts, it reads its own address and those of the other managers from this file.",
+        "Docker needs this file when it starts. The file contains the addresses of this node and of the other managers.",
         "Run the backup again with Docker stopped. You can also recreate this short file by hand, with the file of another node as a template.";
     SWARM_JOIN_IN_PROGRESS = "swarm/join-in-progress", Warning, Fail,
         "node was joining a Swarm during the backup",
@@ -934,8 +934,8 @@ codes! {
         "Inspect the member with `veritar cat`, then run the backup again.";
     JSON_BEYOND = "json/beyond-reader", Error, Inconclusive,
         "JSON exceeds what veritar can read",
-        "The document is nested more than 127 levels deep, has a number that is too large for a float, or has half of a Unicode surrogate pair. This is valid JSON, but programs handle it differently. The content was not checked.",
-        "Check the reported position with the program that wrote the file.";
+        "The document is valid JSON, but veritar could not check it, and other programs may disagree on how to read it. It has more than 127 levels of nesting, a number too large for a float, or half of a Unicode surrogate pair.",
+        "Look at the reported position, and check that the program that wrote the file can read it.";
     JSON_DUPLICATE_KEY = "json/duplicate-key", Warning, Fail,
         "duplicate key in a JSON object",
         "Some programs use the first value and some the last, so the restored value depends on the program.",
@@ -954,19 +954,19 @@ codes! {
         "Inspect the member with `veritar cat`. If it is correct, change the rule to select the right value.";
     INSPECT_MALFORMED = "inspect/malformed", Error, Fail,
         "invalid `docker inspect` output",
-        "A restore reads the container's configuration from this file. It was truncated or overwritten, or `docker inspect` failed during the backup.",
+        "A restore reads the container's configuration from this file. The file was truncated or overwritten, or `docker inspect` failed during the backup.",
         "Inspect the member with `veritar cat`, then run the backup again.";
     INSPECT_WRONG_CONTAINER = "inspect/wrong-container", Error, Fail,
         "`docker inspect` output describes another container",
         "Files were mixed up or renamed. A restore would give one container the configuration of another.",
-        "Compare these files with each other, and run the backup again.";
+        "Compare the `docker inspect` files in the archive with each other, and run the backup again.";
     DIGEST_MISMATCH = "digest/mismatch", Error, Fail,
         "file does not match the SHA-256 in its name",
-        "The file was changed or truncated after it was named. Programs that check the digest will reject it, and others will use damaged data.",
+        "The file was changed or truncated after it was named. Programs that check the digest will reject it, and other programs will use damaged data.",
         "Compare the file with the original, then run the backup again.";
     REGISTRY_BLOB_DIGEST = "registry/blob-digest", Error, Fail,
         "blob does not match its SHA-256",
-        "The blob was changed or truncated, either in the registry's storage or during the backup. Images that use it cannot be pulled.",
+        "A blob is a file that holds part of an image, such as an image layer. This blob was changed or truncated, either in the registry's storage or during the backup. Images that use it cannot be pulled.",
         "Check the blob in the registry's storage. If it is damaged there too, push the image again from a machine that still has it.";
     REGISTRY_BLOB_MISPLACED = "registry/blob-misplaced", Error, Fail,
         "blob is in the wrong place",
@@ -978,11 +978,11 @@ codes! {
         "Compare the blob with the one in the registry's storage, then run the backup again.";
     REGISTRY_LINK_MALFORMED = "registry/link-malformed", Error, Fail,
         "invalid registry link file",
-        "A link file must contain only `sha256:` and 64 lower-case hexadecimal digits. This file contains something else, so its tag, manifest or image layer cannot be pulled. A crash or a full disk can leave link files empty.",
+        "A link file must contain only `sha256:` and 64 lower-case hexadecimal digits. This file contains something else, so the tag, manifest or image layer that it stands for cannot be pulled. After a crash or on a full disk, link files can be empty.",
         "Check the link in the registry's storage. If it is wrong there too, push the image again.";
     REGISTRY_LINK_ELSEWHERE = "registry/link-elsewhere", Error, Fail,
         "registry link does not match the digest in its path",
-        "Links were mixed up or edited. Clients that request one digest will receive another, and reject it.",
+        "Links were mixed up or edited. A client that requests this digest will receive a different blob, and reject it.",
         "Check the link in the registry's storage. If it is wrong there too, push the image again.";
     REGISTRY_MANIFEST_MALFORMED = "registry/manifest-malformed", Warning, Fail,
         "incomplete manifest",
@@ -990,27 +990,27 @@ codes! {
         "Inspect the blob with `veritar cat`. If the blob matches its digest, the manifest was already incomplete when it was pushed.";
     BBOLT_META = "bbolt/meta", Error, Fail,
         "bbolt database has no valid meta page",
-        "The file cannot be opened or interpreted without at least one of its two meta pages. It is damaged, or it is not a bbolt database.",
+        "A bbolt database starts with two meta pages, and cannot be opened if both are invalid. The file is damaged, or it is not a bbolt database.",
         "Use another backup. Check the first bytes of the file to see what it is.";
     BBOLT_META_COPY = "bbolt/meta-copy", Warning, Fail,
         "one of two bbolt meta pages is damaged",
         "bbolt will use the other meta page. If the damaged page was the newer one, the last transaction is lost.",
-        "Run the backup again if the source still exists. Check whether the file was copied while a program was writing to it.";
+        "Run the backup again if the original database still exists. Check whether the file was copied while a program was writing to it.";
     BBOLT_TREE = "bbolt/tree", Error, Fail,
         "bbolt database has damaged pages",
         "Keys in these pages cannot be found, and a program that opens the file may crash. Typical causes are a flipped bit and a copy made during writes.",
         "Use another backup. If there is none, try `bbolt check` and `bbolt surgery` on a copy.";
     BBOLT_FREELIST = "bbolt/freelist", Error, Fail,
         "bbolt freelist is damaged",
-        "A program that writes to the database will crash, or overwrite pages that are in use.",
+        "The freelist says which pages are unused. A program that writes to the database will crash, or overwrite pages that are in use.",
         "Use another backup. If there is none, run `bbolt surgery freelist abandon` on a copy, so that bbolt rebuilds the list.";
     BBOLT_LOST = "bbolt/lost-pages", Warning, Fail,
         "bbolt database has unreachable pages",
-        "All reachable data is intact. However, bbolt never leaves unreachable pages, so a reference to them may have been lost.",
-        "Compare the number of keys with the source. `bbolt compact` writes a copy without these pages.";
+        "Some pages are neither in use nor marked as free. bbolt never leaves such pages, so they may hold lost data. All other data is intact.",
+        "Compare the number of keys with that of the original database. `bbolt compact` writes a copy without these pages.";
     BBOLT_TRUNCATED = "bbolt/truncated", Error, Fail,
         "bbolt database is truncated",
-        "The missing pages contain keys or references. A program that reads them will stop with an error, or be killed by SIGBUS.",
+        "The missing pages contain keys, or references to other pages. A program that tries to read them will stop with an error, or be killed by SIGBUS.",
         "Use another backup. Check for a full disk or an interrupted transfer.";
     ETCD_DIGEST = "etcd/digest", Error, Fail,
         "etcd snapshot digest mismatch",
@@ -1018,35 +1018,35 @@ codes! {
         "Take another snapshot. Use `--skip-hash-check` only as a last resort, because it restores damaged data without a warning.";
     ETCD_NO_DIGEST = "etcd/no-digest", Error, Fail,
         "etcd snapshot has no digest",
-        "A restore will reject the file. `etcdctl snapshot save` always writes a digest into the last 32 bytes. Either these bytes were lost, or the file is a copy of `member/snap/db` from a data directory. Such a copy may have been made while etcd was writing.",
+        "A restore will reject the file. `etcdctl snapshot save` always writes a digest into the last 32 bytes. Either these bytes were lost, or the file is a copy of `member/snap/db` from etcd's data directory. Such a copy may be inconsistent if etcd was running.",
         "Take a snapshot with `etcdctl snapshot save`. If this is the only backup, restore it with `etcdctl snapshot restore --skip-hash-check`.";
     ETCD_NO_KEYS = "etcd/no-keys", Error, Fail,
         "bbolt database is not an etcd snapshot",
-        "etcd creates the bucket `key` when it first starts. This database does not have it, so it belongs to another program.",
+        "Every etcd database has a bucket named `key`. This database has no such bucket, so it belongs to another program.",
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd numbers all changes, and some of these revision numbers are missing from the snapshot. Compaction did not cause these gaps. They can be harmless if the store was migrated from etcd 2 and has not been compacted since. This check cannot detect the loss of the latest changes, or of keys that have not changed since the last compaction, because neither leaves a gap.",
-        "Use another backup, or take another snapshot if the source still has the keys.";
+        "A restore will succeed, but keys will be missing or outdated. etcd gives each change a revision number, and some numbers are missing from the snapshot. Compaction did not cause these gaps. Gaps can be harmless after a migration from etcd 2, until the first compaction. Two kinds of lost data leave no gap and go unnoticed: the latest changes, and keys that were last changed before the last compaction.",
+        "Use another backup, or take another snapshot if the running etcd still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
         "The snapshot is intact but nearly empty. It was taken from a new or emptied etcd, and restoring it would lose your data.",
         "Use an older backup. Check that the backup job connects to the right etcd, and that this etcd has not lost its data directory.";
     ETCD_ALARM = "etcd/alarm", Error, Fail,
         "etcd alarm is active",
-        "Alarms are stored in the snapshot, so a restored etcd also refuses writes until they are cleared. The alarm CORRUPT means that the etcd servers had different data, so the data in this snapshot may be wrong. The alarm NOSPACE means that the database was full. Its data is complete, so NOSPACE causes only a warning.",
+        "Alarms are stored in the snapshot, so a restored etcd also refuses writes until you clear the alarm. The alarm CORRUPT means that the etcd servers had different data, so the data in this snapshot may be wrong. The alarm NOSPACE means that the database was full. The data is then still complete, so NOSPACE causes only a warning.",
         "For CORRUPT, use an earlier backup. For NOSPACE, compact and defragment etcd, run `etcdctl alarm disarm`, and take another snapshot.";
     ETCD_INCONSISTENT = "etcd/inconsistent", Error, Fail,
         "etcd snapshot is inconsistent",
-        "etcd never writes such a database. It was damaged or changed, possibly before its digest was computed. After a restore, etcd will fail to start or will lack data.",
-        "Use another backup, or take another snapshot. Check the source's disk for errors.";
+        "etcd never writes such a database. The database was damaged or changed. Its digest can still match, if the damage happened before the digest was computed. After a restore, etcd will fail to start or will lack data.",
+        "Use another backup, or take another snapshot. Check the disk of the etcd server for errors.";
     CHECKSUM_MISMATCH = "checksum/mismatch", Error, Fail,
         "file does not match its checksum",
         "The archive contains checksums of its own files, and this file has changed since they were computed. A restore will produce wrong data, or refuse to start.",
         "Get an intact copy of the archive. If there is none, run the backup again and check the disks.";
     CHECKSUM_MISSING = "checksum/missing", Error, Fail,
         "listed file is missing from the archive",
-        "A list in the archive says that the archive should contain this file.",
+        "The archive contains a list of its own files. This file is on the list, but not in the archive.",
         "Check that all parts of the backup were archived, then run the backup again.";
     CHECKSUM_UNLISTED = "checksum/unlisted", Error, Fail,
         "file is missing from the list of checksums",
@@ -1054,32 +1054,32 @@ codes! {
         "Compare the archive with another backup. Keep other files out of the backup's directory.";
     CHECKSUM_LIST = "checksum/damaged-list", Error, Fail,
         "list of checksums is damaged",
-        "Files whose checksums are unreadable were not checked.",
+        "Some checksums in the list cannot be read, so the files that they belong to were not checked.",
         "Get an intact copy of the archive. If you know that the files are good, you can create the list again.";
     CHECKSUM_NOT_COMPARED = "checksum/not-compared", Error, Inconclusive,
         "listed files were not compared with their checksums",
-        "Damage to these files may go unnoticed. If the list has a path that points outside the archive, veritar has no way to check that file.",
+        "Damage to these files may go unnoticed. For example, veritar cannot check a listed file whose path points outside the archive.",
         "Follow the advice in the message.";
     POSTGRES_WAL_MISSING = "postgres/wal-missing", Error, Fail,
         "WAL that the backup needs is missing",
-        "PostgreSQL does not start without the write-ahead log (WAL) that its control file or backup label refers to. If the WAL is archived separately, a restore needs `restore_command` and the file recovery.signal.",
+        "PostgreSQL must replay part of its write-ahead log (WAL) to start from this backup. The control file or backup label says which part. If the WAL is archived separately, a restore needs `restore_command` and the file recovery.signal.",
         "Include `pg_wal` in the backup, even if it is a link to another disk. With `pg_basebackup`, use `-X stream` or `-X fetch`, and keep all files that it writes. If you archive the WAL separately, use `--severity postgres/wal-missing=warning`.";
     POSTGRES_WAL = "postgres/wal-damaged", Error, Fail,
         "WAL is damaged",
         "PostgreSQL stops replaying the WAL at the damage, and will not start from this backup.",
-        "Take the segment from the WAL archive or from an intact copy. Otherwise, run the backup again.";
+        "Take the damaged WAL file from your WAL archive or from an intact copy of the backup. If you have neither, run the backup again.";
     POSTGRES_CONTROL = "postgres/control-file", Error, Fail,
         "control file or backup label is damaged",
         "PostgreSQL does not start without this file.",
         "Get an intact copy, or run the backup again.";
     POSTGRES_INCREMENTAL = "postgres/incremental-backup", Error, Fail,
         "incremental backup lacks the backup that it is based on",
-        "This backup contains only the pages that changed since the previous one. PostgreSQL will refuse to start from it.",
-        "Use `pg_combinebackup` to combine it with the full backup and all incremental backups in between, then verify the result.";
+        "This backup contains only the pages that changed since the previous backup. PostgreSQL will refuse to start from this backup alone.",
+        "Use `pg_combinebackup` to combine this backup with the full backup and all incremental backups in between, then verify the result.";
     POSTGRES_FOLDER = "postgres/missing-folder", Error, Fail,
         "PostgreSQL data directory is incomplete",
         "PostgreSQL will not start, or will be unable to open some databases and tables.",
-        "Use `pg_basebackup`. Alternatively, archive the entire data directory, and also the directories that the links in `pg_tblspc` point to.";
+        "Use `pg_basebackup`. Alternatively, back up the entire data directory, and also the directories that the links in `pg_tblspc` point to.";
     POSTGRES_MODE = "postgres/folder-mode", Warning, Fail,
         "PostgreSQL data directory is accessible to other users",
         "PostgreSQL refuses to start with these permissions. The program that copied the directory did not preserve them.",
@@ -1087,7 +1087,7 @@ codes! {
     POSTGRES_UNDECIDED = "postgres/undecided", Error, Inconclusive,
         "PostgreSQL backup may be incomplete",
         "Without a manifest, the only way to tell whether the backup is complete is to start a server from it.",
-        "Verify it together with the other archives of the same backup, or start PostgreSQL from a copy. Use `pg_basebackup` for future backups.";
+        "If the backup consists of several archives, verify them together. You can also try to start PostgreSQL from a copy of the backup. Use `pg_basebackup` for future backups.";
     POSTGRES_PAGE = "postgres/damaged-page", Error, Fail,
         "pages of a table do not match their checksums",
         "PostgreSQL refuses to read these pages, so queries and dumps of the table will fail.",
@@ -1098,7 +1098,7 @@ codes! {
         "Get an intact copy, or run `pg_dump` again.";
     POSTGRES_ROWS = "postgres/truncated-rows", Error, Fail,
         "rows of a table are truncated",
-        "pg_restore will restore only the rows before that point, or none at all. It will not report an error.",
+        "pg_restore will restore only part of the table's rows, or none at all. It will not report an error.",
         "Get an intact copy, or run `pg_dump` again.";
     POSTGRES_BLOCK = "postgres/damaged-dump", Error, Fail,
         "dump is truncated or damaged",
@@ -1107,18 +1107,18 @@ codes! {
     POSTGRES_ORDER = "postgres/repacked-dump", Warning, Fail,
         "dump was repacked, and pg_restore cannot read it",
         "pg_restore reads a dump sequentially, so the members must keep the names and the order that pg_dump gave them.",
-        "Extract the dump into an empty directory, and give that directory to `pg_restore`. In future, keep the file that pg_dump wrote.";
+        "Extract the dump into an empty directory, and give that directory to `pg_restore`. In future, keep the file exactly as pg_dump wrote it.";
     DUMP_NO_TABLE = "dump/no-table", Warning, Fail,
         "database dump has no tables",
         "The database was probably empty. The job may have run before the tables were created, or connected to the wrong server or database. Options such as `--section` also leave out tables.",
-        "Check the server and database name in the backup command. If the database should be empty, use `--severity dump/no-table=info`.";
+        "Check the server and database name in the backup command. If the database is meant to be empty, use `--severity dump/no-table=info`.";
     DUMP_NO_ROWS = "dump/no-rows", Warning, Fail,
         "database dump has tables but no rows",
         "Either the application has not stored any data in this database, or an option such as `--schema-only` or `--no-data` left out the rows.",
         "Check the server and options in the backup command. If you only want the schema, use `--severity dump/no-rows=info`.";
     DUMP_NO_SCHEMA = "dump/missing-schema", Warning, Fail,
         "database dump has tables in a schema that it does not create",
-        "`pg_dump --table` does not dump the schema that contains a table. psql and pg_restore cannot restore such a table into a new database.",
+        "`pg_dump --table` dumps a table, but not the `CREATE SCHEMA` statement for its schema. In a new database, that schema does not exist, so psql and pg_restore cannot restore the table.",
         "To restore this dump, run `CREATE SCHEMA` first. In future, use `pg_dump --schema`, or dump the entire database.";
     DUMP_CHARACTERS = "dump/lost-characters", Warning, Fail,
         "characters were replaced when the database was dumped",
@@ -1126,20 +1126,20 @@ codes! {
         "Dump the database again with `--default-character-set=utf8mb4`.";
     SQL_TRUNCATED = "sql/truncated-dump", Error, Fail,
         "SQL dump is truncated",
-        "The remaining tables and rows are missing, and a restore may not report it. The dump was interrupted, the disk was full, or a copy ended early. A pipeline such as `pg_dump | gzip` hides the failure unless you use `set -o pipefail`.",
+        "The last tables and rows are missing, and a restore may not report the loss. The dump was interrupted, the disk was full, or a copy ended early. A pipeline such as `pg_dump | gzip` hides the failure unless you use `set -o pipefail`.",
         "Copy the file again from its source, or run the dump again and check its exit status.";
     SQL_COLUMNS = "sql/wrong-columns", Error, Fail,
         "row has the wrong number of columns",
-        "Part of the dump was lost or overwritten. A restore will stop there, and leave out all rows of the statement.",
+        "Part of the dump was lost or overwritten. A restore will stop at this row, and leave out all rows of the same SQL statement.",
         "Get an intact copy, or run the dump again.";
     SQL_MESSAGE = "sql/program-message", Error, Fail,
         "SQL dump contains a message from a program",
         "The dump program reported a problem, or error output was mixed into the dump by `2>&1`, `ssh` or `docker exec --tty`. A restore will stop there, or skip the affected statement.",
-        "Fix the reported problem, and run the dump again with standard error kept separate. If the messages are only warnings at the top of the file, you can instead delete them from a copy of the dump.";
+        "Fix the reported problem and run the dump again. Keep standard error out of the dump. If the only messages are warnings at the top of the file, you can instead delete them from a copy of the dump.";
     SQL_SYNTAX = "sql/syntax-error", Error, Fail,
         "SQL dump has a syntax error",
         "Another program wrote a message into the dump, or part of the dump was lost. A restore will stop there, or leave out what follows.",
-        "Run the dump again with standard error kept separate, or get an intact copy. If a stray message is the only problem, you can delete the message from a copy of the dump.";
+        "Get an intact copy, or run the dump again and keep standard error out of it. If a stray message is the only problem, you can delete the message from a copy of the dump.";
     SQL_NOT_TEXT = "sql/not-text", Error, Fail,
         "SQL dump contains binary data",
         "Dump programs never write these bytes. A disk block was lost, for example in a crash, or bytes were changed. A restore will stop there.",
@@ -1150,7 +1150,7 @@ codes! {
         "Run `pg_dumpall` without `--globals-only` or `--exclude-database`, and check that it connects to the right server.";
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
-        "Dump programs normally write a last line that marks the end. Without that line, veritar cannot tell whether the dump is truncated. The dump may have been written with an option such as `--compact`, or by a program whose end marker veritar does not know.",
+        "Dump programs normally write a last line that marks the end. Without that line, veritar cannot tell whether the dump is truncated. Options such as `--compact` leave out the line. The dump may also come from a program that veritar does not know.",
         "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--severity sql/no-end-marker=warning`.";
     SQL_UNKNOWN = "sql/unknown-dump", Error, Inconclusive,
         "not a SQL dump",
@@ -1167,27 +1167,27 @@ codes! {
     SQLITE_TREE = "sqlite/damaged-pages", Error, Fail,
         "SQLite database has damaged pages",
         "The rows in these pages cannot be read. Typical causes are a lost disk block, and a copy made with `cp` or `tar` while a program was writing to the database.",
-        "Use another backup. If there is none, run `sqlite3 COPY .recover` on a copy. In future, use `sqlite3 DATABASE \".backup FILE\"`.";
+        "Use another backup. If there is none, copy the database and run `sqlite3 COPY .recover`. In future, make backups with `sqlite3 DATABASE \".backup FILE\"`.";
     SQLITE_FREELIST = "sqlite/freelist", Error, Fail,
         "SQLite freelist or pointer map is damaged",
-        "A program that writes to the database will fail, or overwrite pages that are in use.",
+        "SQLite uses these lists to keep track of free and used pages. A program that writes to the database will fail, or overwrite pages that are in use.",
         "Use another backup. If there is none, copy the tables into a new database with `VACUUM INTO` in sqlite3.";
     SQLITE_LOST = "sqlite/lost-pages", Error, Fail,
         "SQLite database has unreachable pages",
-        "SQLite never leaves unreachable pages. A reference to them was lost, and rows may be missing.",
-        "Use another backup. If there is none, compare the number of rows with the source.";
+        "Some pages are neither in use nor marked as free. SQLite never leaves such pages, so they may hold rows that are now missing.",
+        "Use another backup. If there is none, compare the number of rows with that of the original database.";
     SQLITE_LOG = "sqlite/write-ahead-log", Warning, Fail,
         "SQLite database has a write-ahead log next to it",
-        "The database is in use, or was copied while it was in use. The latest changes are in the file DATABASE-wal. The message says so if veritar did not check them.",
+        "The database is in use, or was copied while it was in use. The latest changes are in the file DATABASE-wal. If veritar did not check these changes, the message says so.",
         "Back up the database with `sqlite3 DATABASE \".backup FILE\"`, which includes the latest changes.";
     SQLITE_STALE_LOG = "sqlite/stale-log", Error, Fail,
         "SQLite write-ahead log is older than its database",
         "SQLite applies the log when it opens the database. The outdated log then overwrites newer tables and rows, without a warning.",
-        "Restore the database without the file DATABASE-wal. In future, use `sqlite3 DATABASE \".backup FILE\"`.";
+        "Restore the database without the file DATABASE-wal. In future, make backups with `sqlite3 DATABASE \".backup FILE\"`.";
     SQLITE_JOURNAL = "sqlite/rollback-journal", Warning, Fail,
         "SQLite database was copied during a transaction",
         "When SQLite opens the database, it uses the file DATABASE-journal to undo the transaction. Without that file, the database may be damaged.",
-        "Restore both files together. In future, use `sqlite3 DATABASE \".backup FILE\"`, which writes a single file.";
+        "Restore the database together with DATABASE-journal. In future, make backups with `sqlite3 DATABASE \".backup FILE\"`, which writes a single file.";
     SQLITE_NO_TABLE = "sqlite/missing-table", Error, Fail,
         "SQLite database lacks a table",
         "The file is a valid database, but not the expected one. sqlite3 creates an empty database if it is given a wrong path.",
@@ -1199,30 +1199,30 @@ codes! {
     GIT_OBJECT = "git/missing-object", Error, Fail,
         "Git bundle lacks objects",
         "Git will refuse to clone from the bundle, although `git bundle verify` may pass. The repository may have been cloned with `--depth` or `--filter`. The bundle's header may also be damaged, because no checksum protects it.",
-        "Get an intact copy, or back up the repository again. Use the repository on the server, or a clone made with `git clone --mirror`.";
+        "Get an intact copy, or back up the repository again. Make the bundle from the repository on the server, or from a clone made with `git clone --mirror`.";
     GIT_INCREMENTAL = "git/incremental-bundle", Warning, Fail,
         "Git bundle is incremental",
-        "The bundle contains only what was added since an earlier bundle. Git cannot clone from it alone.",
-        "Keep all bundles back to the last full one, or write a full bundle with `git bundle create FILE --all`.";
+        "The bundle contains only what was added since an earlier bundle. Git cannot clone from this bundle alone.",
+        "Keep the last full bundle and all bundles since then, or write a new full bundle with `git bundle create FILE --all`.";
     GIT_UNKNOWN = "git/unknown-bundle", Error, Inconclusive,
         "Git bundle has an unknown format",
         "The content was not checked. A newer version of Git may have written the bundle, or its header is damaged.",
         "Test the bundle with `git clone FILE`, and check for a newer version of veritar.";
     REFERENCE_MISSING = "reference/missing", Error, Fail,
         "referenced item is missing from the archive",
-        "Anything that refers to the missing item cannot be restored or used. Examples are a text file that names a missing file, a tag without its manifest, and an image without one of its layers.",
-        "If the item still exists at the source, run the backup again. Otherwise, recreate the item or remove the reference.";
+        "A member refers to an item that is not in the archive, so that member cannot be restored or used. For example, a text file names a missing file, a tag has no manifest, or an image lacks a layer.",
+        "If the item still exists on the original system, run the backup again. If it is gone there too, recreate the item or remove the reference.";
     REFERENCE_INCOMPLETE = "reference/incomplete", Error, Fail,
         "referenced item is incomplete",
-        "The item cannot be used because part of it is missing. For example, an image lacks a layer, or a multi-platform image has none of its platforms. Other findings list the missing parts.",
+        "The item cannot be used because part of it is missing. For example, an image lacks a layer, or a multi-platform image lacks the images for all of its platforms. Other findings list the missing parts.",
         "Push the image again, then run the backup again.";
     REFERENCE_DUPLICATE = "reference/duplicate", Warning, Fail,
         "two members have the same key",
-        "Keys, such as the primary key of a database row, must be unique. A restore will keep only one of the two members, or stop.",
+        "The two members share a value that must be unique, such as the primary key of a database row. A restore will keep only one of the two members, or stop.",
         "Compare the two members. Rows from two backups may have been mixed.";
     IMAGE_LAYERS = "image/layers", Error, Fail,
         "image layers do not match the image's configuration",
-        "Container engines compare the number, order and content of the layers with the configuration, so they will reject this image.",
+        "The configuration of an image lists the digests of its layers in order. These layers differ from that list, so container engines will reject the image.",
         "Build and push the image again, then run the backup again.";
     IMAGE_LAYER_REFUSED = "image/layer-refused", Error, Fail,
         "image layer is rejected by a container engine",
@@ -1234,23 +1234,23 @@ codes! {
         "Give the image a lower-case name with `docker tag`, and save it under that name.";
     IMAGE_NOT_UNPACKED = "image/not-unpacked", Info, Fail,
         "some image layers were not unpacked",
-        "Unpacking takes several times as long as comparing digests, so veritar unpacks only a limited amount of a registry's image layers. For the remaining layers, only the digests were compared.",
+        "Unpacking takes several times as long as comparing digests, so veritar limits how many bytes of a registry's image layers it unpacks. For the remaining layers, only the digests were compared.",
         "To unpack more, for example in a weekly run, use `--limit layer-bytes=N`.";
     REFERENCE_UNLINKED = "reference/unlinked", Error, Fail,
         "referenced blob is not linked in its repository",
-        "A registry serves only the blobs that a repository links to. This blob exists but has no such link, so it cannot be pulled.",
+        "A registry serves a blob only if the repository has a link file for it. This blob exists, but its link file is missing, so it cannot be pulled.",
         "Check the repository's directory in the registry's storage. If the link is missing there too, push the image again.";
     REFERENCE_SIZE = "reference/size", Warning, Fail,
         "referenced item has an unexpected size",
         "The item was truncated or changed, or its size was recorded incorrectly. Some clients will refuse to load it.",
-        "Compare the item with the original. If its digest matches, it is intact and only the recorded size is wrong.";
+        "Compare the item with the original. If their digests match, the item is intact and only the recorded size is wrong.";
     RULE_GAP = "rule/gap", Error, Fail,
         "gap in numbered members",
         "The members are numbered, like the rows of a table, and one number is missing. A restore would not notice the loss.",
         "Run the backup again. If the gap remains, ask the vendor before you rely on the backup.";
     RULE_CONDITION_UNKNOWN = "rule/condition-unknown", Info, Fail,
         "cannot tell whether a rule applies",
-        "The rule applies only to some versions, and the version of this archive is unknown. The rule therefore checked nothing.",
+        "The rule applies only to some versions of the product, and veritar cannot tell which version wrote this archive. The rule therefore checked nothing.",
         "No action is needed if the other rules pass.";
     RULE_DECLINED = "rules/declined", Error, Inconclusive,
         "product or version is recognised but not supported",
@@ -1259,15 +1259,15 @@ codes! {
     RULE_TOO_OLD = "rule/too-old", Error, Fail,
         "backup is too old",
         "A restore would lose all changes since this backup. The backup job may have stopped without anyone noticing.",
-        "Run a backup now, and find out why there was no newer one.";
+        "Run a backup now, and find out why no newer backup was made.";
     RULE_AGE_UNKNOWN = "rule/age-unknown", Warning, Fail,
         "age of the backup is unknown",
         "A rule limits the age, but no member has a modification time. The rule therefore checked nothing.",
-        "In the rule file, extract the time from a member's name with a `[[capture]]` rule. Then set `max-age.time` to the name of the captured value. Alternatively, remove `max-age`.";
+        "In the rule file, add a `[[capture]]` rule that extracts the time from a member's name. Give the captured value a name, and set `max-age.time` to that name. Alternatively, remove `max-age`.";
     RULE_SHRUNK = "rule/shrunk", Error, Fail,
         "archive is much smaller than the previous one",
-        "Data rarely shrinks between two backups, so part of it is probably missing. If a rule sets `min-size-ratio`, an archive below that ratio fails. Without such a rule, the finding is only a warning, and appears when the archive is less than half its previous size.",
-        "Compare the two archives with `veritar diff`. If the new size is correct, use `--severity rule/shrunk=warning` once, or choose another archive with `--previous`.";
+        "Data rarely shrinks between two backups, so some data is probably missing. By default, veritar only warns if the archive is less than half the size of the previous one. If a rule sets `min-size-ratio`, an archive below that ratio fails.",
+        "Compare the two archives with `veritar diff`. If the new size is correct, use `--severity rule/shrunk=warning` for this run, or compare with a different archive by using `--previous`.";
     // --- private keys ---
     KEY_EMPTY = "key/empty", Error, Fail,
         "private key file is empty",
@@ -1283,11 +1283,11 @@ codes! {
         "Take the key from an older backup or from the node. If only a BEGIN or END line is damaged, correct it in a text editor and verify again.";
     KEY_INCONSISTENT = "key/inconsistent", Error, Fail,
         "private key is inconsistent",
-        "The file can be parsed, but the numbers in the key do not match each other, so its signatures will be rejected. Bits were changed, or two keys were mixed.",
+        "The file can be parsed, but the numbers in the key do not match each other. Signatures made with this key will be rejected. Bits were changed, or two keys were mixed.",
         "Take the key from an older backup or from the node, and check that it matches the certificate.";
     KEY_WEAK = "key/weak", Warning, Fail,
         "private key is too short",
-        "Current programs reject RSA keys below 2048 bits and curves below 224 bits. An attacker may also be able to decrypt recorded traffic.",
+        "Current programs reject RSA keys below 2048 bits and elliptic-curve keys below 224 bits. An attacker may also be able to decrypt recorded traffic.",
         "After the restore, replace the key and the certificates issued for it.";
     KEY_ENCRYPTED = "key/encrypted", Info, Fail,
         "private key is passphrase-encrypted",
@@ -1295,8 +1295,8 @@ codes! {
         "Make sure that the passphrase will be available for a restore.";
     KEY_UNKNOWN_ALGORITHM = "key/unknown-algorithm", Info, Fail,
         "unsupported private key algorithm",
-        "The file can be parsed, but veritar did not check that the key is consistent or that it matches a certificate.",
-        "Check the key with `openssl pkey -in FILE -check -noout`, or with `ssh-keygen -y -f FILE` if it is an OpenSSH key.";
+        "veritar can parse the file, but could not check whether the key is consistent or matches a certificate.",
+        "Check the key with `openssl pkey -in FILE -check -noout`. For an OpenSSH key, use `ssh-keygen -y -f FILE`.";
     KEY_SEVERAL = "key/several", Warning, Fail,
         "several private keys in one file",
         "Programs silently use one of the keys, which may be the wrong one.",
@@ -1309,30 +1309,30 @@ codes! {
     CERTIFICATE_EMPTY = "certificate/empty", Error, Fail,
         "certificate file is empty",
         "Services that need the certificate will not start after a restore.",
-        "Take the file from another backup or from the node. If the product normally leaves it empty, set `empty = \"allowed\"` in the rule.";
+        "Take the file from another backup or from the node. If the product normally leaves this file empty, set `empty = \"allowed\"` in the rule.";
     CERTIFICATE_NONE = "certificate/none", Error, Fail,
         "no certificate in the file",
         "The file contains something else, such as a key, a signing request or an error message.",
-        "Replace the file with the certificate. If it is a signing request, send it to the CA to get the certificate.";
+        "Replace the file with the certificate. If the file contains a signing request, send the request to the CA to get the certificate.";
     CERTIFICATE_DAMAGED = "certificate/damaged", Error, Fail,
         "certificate is damaged",
         "Programs will reject the file, or silently skip the certificate and fail when they need it.",
         "Take the certificate from another copy, or get it from a running server with `openssl s_client -showcerts`.";
     CERTIFICATE_SIGNATURE = "certificate/signature", Error, Fail,
         "invalid certificate signature",
-        "The certificate was changed after it was signed, so clients will reject it. There are two milder cases. If the CA may have signed the certificate with an earlier key, the finding is a warning. If the CA signed its own new key with its old key, the finding is only a note. `docker swarm ca --rotate` creates such certificates.",
+        "The certificate was changed after it was signed, so clients will reject it. The signature can also differ because the CA has changed its key. If an earlier key of the CA may have signed the certificate, the finding is a warning. It is only a note for a CA's new certificate that its old key signed, as `docker swarm ca --rotate` does.",
         "Get another copy of the certificate, and compare the two.";
     CERTIFICATE_EXPIRED = "certificate/expired", Error, Fail,
         "certificate is expired",
         "Connections that depend on the certificate will be refused after a restore. If other certificates in the same file are still valid, the finding is only a warning. A Swarm can be restored with an expired node certificate, but not with an expired root CA.",
-        "Renew the certificate before or right after the restore. For a Swarm node, remove `docker-state.json` before you start Docker; `docker swarm init --force-new-cluster` then renews the certificate. For the root CA of a Swarm, run `docker swarm ca --rotate` in the running cluster, then run the backup again. To check a different date, use `--at`.";
+        "Renew the certificate before or right after the restore. To restore a Swarm node, remove `docker-state.json` before you start Docker. `docker swarm init --force-new-cluster` then renews the node's certificate. For the root CA of a Swarm, run `docker swarm ca --rotate` in the running cluster, then run the backup again. To check whether certificates are valid on a different date, use `--at`.";
     CERTIFICATE_NOT_YET_VALID = "certificate/not-yet-valid", Error, Fail,
         "certificate is not valid yet",
-        "Connections that depend on the certificate will be refused until it becomes valid. Usually, a clock was wrong when it was issued, or the date given with `--at` is wrong.",
+        "Connections that depend on the certificate will be refused until it becomes valid. Usually, a clock was wrong when the certificate was issued, or the date given with `--at` is wrong.",
         "Check the clocks and the date. If the certificate is wrong, issue it again.";
     CERTIFICATE_EXPIRES_SOON = "certificate/expires-soon", Warning, Fail,
         "certificate expires soon",
-        "A restored system will work at first, but will fail when the certificate expires. The rule sets how many days in advance this is reported.",
+        "A restored system will work at first, but will fail when the certificate expires. The rule file decides how many days before that date veritar warns.",
         "Renew the certificate now, then run the backup again.";
     CERTIFICATE_WEAK = "certificate/weak", Warning, Fail,
         "certificate uses a weak key or signature",
@@ -1348,11 +1348,11 @@ codes! {
         "If you trust the archive, raise the limit with `--limit certificates=N`.";
     CERTIFICATE_IRREGULAR = "certificate/irregular", Warning, Fail,
         "unexpected data in a certificate file",
-        "Programs ignore the extra data and read the certificate. However, the file was changed after it was written, or it contains a private key. Anyone who may read the certificate can then read the key.",
-        "Compare the file with another copy. If it contains a private key, treat the key as disclosed.";
+        "Programs ignore the extra data and read the certificate. However, the file was changed after it was written, or it contains a private key. Anyone who can read this file can also read such a key.",
+        "Compare the file with another copy. If the file contains a private key, treat the key as disclosed.";
     CERTIFICATE_NO_AUTHORITY = "certificate/no-authority", Error, Fail,
         "certificate is not a CA certificate",
-        "The file should contain a CA certificate, but contains the certificate of a server or user. After a restore, clients will reject all certificates that are issued with it.",
+        "The file should contain a CA certificate, but contains the certificate of a server or user. After a restore, clients will reject all certificates that the product issues with this certificate as its CA.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_KEY_MISMATCH = "certificate/key-mismatch", Error, Fail,
         "private key does not match the certificate",
@@ -1360,11 +1360,11 @@ codes! {
         "Find the matching key and certificate on the node, then run the backup again.";
     CERTIFICATE_NOT_ISSUED = "certificate/not-issued", Error, Fail,
         "certificate was not issued by the CA next to it",
-        "Clients that trust this CA will reject the certificate, so parts of the restored system cannot connect to each other. If the CA has the right name but a different key, it belongs to another cluster, or its key was rotated.",
+        "Clients that trust this CA will reject the certificate, so parts of the restored system cannot connect to each other. If the CA has the right name but a different key, either the CA belongs to another cluster, or its key was rotated.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_UNPAIRED = "certificate/unpaired", Warning, Fail,
         "private key or certificate without its counterpart",
-        "A service needs both files. A certificate cannot be used without its private key, and would have to be issued again after a restore. For a CA, the key may be stored elsewhere on purpose.",
+        "A service needs both the certificate and its private key. Without the key, the certificate must be issued again after a restore. The key of a CA may be stored elsewhere on purpose.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_NOT_COMPARED = "certificate/not-compared", Info, Fail,
         "key, certificate and CA could not be compared",
@@ -1372,17 +1372,17 @@ codes! {
         "Check that `openssl pkey -pubout` and `openssl x509 -pubkey` print the same key. Check the chain with `openssl verify -CAfile CA FILE`.";
     RULE_TAR_POLICY = "rule/archive-form", Error, Fail,
         "archive format violates the rule set",
-        "The product never writes an archive like this.",
+        "The product never writes an archive like this one. For example, the end-of-archive marker is missing, or extra data follows it.",
         "Review the finding that the message refers to, then run the backup again.";
     // --- several backups of one cluster ---
     AUDIT_PART_MISSING = "audit/part-missing", Error, Fail,
         "a part of the cluster has no backup",
-        "Without a Swarm backup, services, networks, secrets and configs are lost. Without a UCP backup, users and access control are lost. DTR needs two backups: one for the images, and one for the metadata with their names.",
-        "Back up this part now. If the cluster is lost, look for another copy, or restore the other parts. If the cluster never had this part, use `--parts` to name the parts that it has.";
+        "Without a Swarm backup, services, networks, secrets and configs are lost. Without a UCP backup, users and access control are lost. DTR needs two backups: one for the images, and one for the metadata, which holds the names of the images.",
+        "Back up this part now. If the cluster is lost, look for another copy, or restore the other parts. If the cluster never had this part, use `--parts` to list the parts that the cluster does have.";
     AUDIT_PART_STALE = "audit/part-stale", Error, Fail,
         "the backup of one part is much older than the others",
-        "After a restore, the newer parts could refer to data that this part does not have.",
-        "Back up this part now, and find out why its backups stopped. If they are meant to be less frequent, raise `--max-distance`.";
+        "After a restore, the other parts could refer to data that this older backup lacks.",
+        "Back up this part now, and find out why its backups stopped. If you back up this part less often on purpose, raise `--max-distance`.";
     AUDIT_PART_DAMAGED = "audit/part-failed", Error, Fail,
         "the backup of one part does not pass",
         "The part cannot be restored from this archive.",
@@ -1393,11 +1393,11 @@ codes! {
         "Check the disk and the permissions, then run the audit again.";
     AUDIT_NEWER_DAMAGED = "audit/newer-failed", Warning, Fail,
         "a newer backup of this part did not pass",
-        "The cluster can only be restored to the time of the older archive.",
+        "The audit uses an older archive of this part instead. A restore would lose the changes since that older archive.",
         "Review the findings of the newer archive, then run the backup again.";
     AUDIT_NEWER_UNDECIDED = "audit/newer-undecided", Error, Inconclusive,
         "a newer backup of this part could not be checked",
-        "The newer backup may be good. However, with the given passphrases and keys, the cluster can only be restored to the time of the older archive.",
+        "The newer backup may be good, but veritar could not check it with the given passphrases and keys. A restore from the older archive would lose the later changes.",
         "Also give the passphrase or key of the newer archive. The findings for that archive say what is missing.";
     AUDIT_SHRUNK = "audit/shrunk", Warning, Fail,
         "a backup is much smaller than those before it",
@@ -1406,7 +1406,7 @@ codes! {
     AUDIT_TOO_OLD = "audit/too-old", Error, Fail,
         "backup is older than allowed",
         "A restore would lose all changes since this backup.",
-        "Run a backup now, and find out why there was no newer one.";
+        "Run a backup now, and find out why no newer backup was made.";
     AUDIT_NOT_REHEARSED = "audit/not-rehearsed", Warning, Fail,
         "the restore of one part has never been rehearsed",
         "Without a rehearsal, you do not know whether these backups can be restored, or how long that takes.",
@@ -1414,7 +1414,7 @@ codes! {
     AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Warning, Fail,
         "the last rehearsal is older than allowed",
         "Changes since the last rehearsal, such as a new version of Docker, may have broken the restore.",
-        "Find out why `veritar rehearse` no longer runs. If it is meant to run less often, raise `--max-rehearsal-age`.";
+        "Find out why `veritar rehearse` no longer runs. If you rehearse less often on purpose, raise `--max-rehearsal-age`.";
     AUDIT_REHEARSAL_FAILED = "audit/rehearsal-failed", Error, Fail,
         "the last rehearsal of one part failed",
         "A real restore from this archive would also fail, lose data, or take too long.",
@@ -1433,12 +1433,12 @@ codes! {
         "Find the backup of the right cluster. Swarm and UCP backups contain the ID of their cluster.";
     AUDIT_OTHER_REPLICA = "audit/other-replica", Warning, Fail,
         "metadata and images come from different DTR replicas",
-        "Replicas only have the same images if they use shared storage.",
+        "Each replica is one server of DTR. Replicas have the same images only if they share their storage.",
         "Back up the metadata and the images from the same replica.";
     AUDIT_IMAGES_INCOMPLETE = "audit/images-incomplete", Error, Fail,
         "blobs of images are missing",
-        "The registry's metadata lists these images, but they cannot be pulled after a restore.",
-        "Check that the backup includes all of the registry's storage. If a blob is missing there too, push the image again and repeat both backups.";
+        "The registry's metadata lists these images, but the backup of the images lacks some of their files (blobs). The images cannot be pulled after a restore.",
+        "Check that the backup includes all of the registry's storage. If a blob is missing there too, push the image again. Then back up the metadata and the images again.";
     AUDIT_BLOBS_CHANGED = "audit/blobs-changed", Error, Fail,
         "blobs do not match their digests in the metadata",
         "The storage was damaged or changed, so the blobs have the wrong SHA-256. These images cannot be pulled.",
@@ -1453,19 +1453,19 @@ codes! {
         "If the images were deleted on purpose, use `--severity audit/images-deleted=warning`. Schedule the backups so that they do not overlap with garbage collection.";
     AUDIT_BLOBS_UNLISTED = "audit/blobs-unlisted", Info, Fail,
         "the metadata does not list some of the blobs",
-        "These blobs are unused, or were pushed after the metadata was backed up. All listed images are checked separately.",
+        "These blobs are unused, or were pushed after the metadata was backed up. veritar still checks every image that the metadata lists.",
         "No action is needed unless images are missing after a restore.";
     AUDIT_IMAGES_UNCHECKED = "audit/images-unchecked", Warning, Inconclusive,
         "the images were not compared with the metadata",
         "Missing or changed images would go unnoticed.",
-        "Run the audit on the archives themselves. If you audit JSON reports instead, use those of `veritar audit`, because they list the blobs. If the registry has more than 16 million blobs, use `--limit references=N`.";
+        "Run the audit on the archives themselves. If you must audit JSON reports, use reports that `veritar audit` wrote, because those of `veritar verify` do not list the blobs. If the registry has more than 16 million blobs, use `--limit references=N`.";
     AUDIT_WRONG_VERSION = "audit/wrong-version", Error, Fail,
         "backup does not match the target version",
         "The product can only restore a backup that was written by the same major and minor version.",
-        "Install the version that wrote the backup, restore it, and then upgrade.";
+        "Install the version that wrote the backup, restore the backup, and then upgrade.";
     AUDIT_VERSION_UNKNOWN = "audit/version-unknown", Warning, Inconclusive,
         "the version of a backup is unknown",
-        "A restore needs the version that wrote the backup.",
+        "A restore needs the product version that wrote the backup.",
         "Find out now which version was running when the backup was taken.";
 
     // --- rehearsed restores ---
@@ -1479,8 +1479,8 @@ codes! {
         "Restore the backup manually in a test environment. `veritar audit` prints the steps.";
     REHEARSE_UNSAFE_MEMBER = "rehearse/unsafe-member", Error, Fail,
         "a dangerous member was not extracted",
-        "The product never writes links or special files into these directories. Extracting them could change files elsewhere.",
-        "Find out who changed the directory or the archive. If the member is a link to a directory, back up that directory instead.";
+        "The product never writes links or special files into these directories. Extracting such a member could change files elsewhere.",
+        "Find out who changed the directory or the archive. If the member is a link to a directory, back up the link's target instead.";
     REHEARSE_NOT_RESTORED = "rehearse/not-restored", Error, Fail,
         "the backup could not be restored",
         "A real restore would fail in the same way.",
@@ -1488,11 +1488,11 @@ codes! {
     REHEARSE_NEW_CLUSTER = "rehearse/new-cluster", Error, Fail,
         "a new cluster started instead of the restored one",
         "The restore reports success, but all data from the backup is missing.",
-        "Use another backup. Check that the certificate, key and log in this backup all come from the same manager.";
+        "Use another backup. Check that the certificate, key and Raft log in this backup all come from the same manager.";
     REHEARSE_CERTIFICATE = "rehearse/certificate-rejected", Error, Fail,
         "clients reject a restored certificate",
         "After a restore, browsers, nodes and client bundles cannot connect.",
-        "Renew the certificates in the running cluster, then run the backup again. `veritar verify` shows what is wrong with them.";
+        "Renew the certificates in the running cluster, then run the backup again. `veritar verify` shows what is wrong with the certificates.";
     REHEARSE_MISSING = "rehearse/missing-data", Error, Fail,
         "data from the backup is missing after the restore",
         "Services that need this data would not start.",
@@ -1500,7 +1500,7 @@ codes! {
     REHEARSE_DIFFERENT = "rehearse/different-data", Error, Fail,
         "data differs after the restore",
         "The restored cluster would differ from the one that was backed up.",
-        "Rehearse an earlier backup. If it differs too, use the product version that wrote the backup.";
+        "Rehearse an earlier backup. If its data also differs after the restore, rehearse with the product version that wrote the backup.";
     REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning, Fail,
         "the restore was rehearsed with a different version",
         "The product only supports a restore with the version that wrote the backup.",
