@@ -1,0 +1,8 @@
+addEventListener("load", async () => {
+  const steps = all(".steps li").map((step) => step.textContent);
+  check(steps.length === 2, `there are ${steps.length} steps`);
+  check(steps[0].includes("app-2020-01-03"), "the failed archive is not the first step");
+  check(steps[1].includes("app-2020-01-02"), "the inconclusive archive is not the second step");
+  check(rows().length === 2 && rows().every((row) => row.textContent.includes(" 00:00 UTC")), "a date is not from the name");
+  await finish();
+});
