@@ -699,7 +699,7 @@ codes! {
         "No action is needed if you restore to the original location. To restore elsewhere, extract into an empty directory, and extract no other archive there.";
     ENTRY_LINK_LOOP = "entry/link-loop", Warning, Fail,
         "symbolic links form a loop or a chain that is too long",
-        "Nothing can be opened through these links. They can also mislead a program that checks for unsafe paths. If a member's path contains one of these links, veritar cannot tell where the member would be written. The finding is then an error.",
+        "Nothing can be opened through these links. They can also mislead a program that checks for dangerous paths. If a member's path contains one of these links, veritar cannot tell where the member would be written. The finding is then an error.",
         "Find out how the links were created.";
     ENTRY_HARDLINK = "entry/hardlink-target", Error, Fail,
         "hard link to a missing file",

@@ -209,7 +209,7 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
         let content = checked_content(outcome).map(|checked| format!("; {checked}")).unwrap_or_default();
         return format!(
             "archive is intact{warnings}{content}; no rules match it, so veritar cannot tell whether files are missing \
-             (--allow-unknown accepts that)"
+             (--allow-unknown does not require completeness)"
         );
     }
 

@@ -143,6 +143,8 @@ def listed_values(completions, parent):
 def accepts(line):
     """Returns whether today's program can parse a line from `options`. The command itself is not run."""
     # With `=`, a flag refuses the value instead of leaving it to a positional argument.
+    # The completions do not tell a hyphen in the name of a command from a space.
+    line = line.replace("ucp api", "ucp-api").replace("unlock swarm", "unlock-swarm")
     arguments = re.sub(r"( -\S+) ", r"\1=", line).split()[1:]
     if "help" not in arguments:
         arguments.append("--help")

@@ -218,9 +218,8 @@ fn exit_codes_for_usage_errors() {
         let (code, _, error) = run(arguments);
         assert!(code == 2 && error.contains("name an archive in it"), "{arguments:?}: {error}");
     }
-    // `rules init` accepts a directory, so an empty one is inconclusive, as for `verify`.
     let (code, _, error) = run(&["rules", "init", "--from", folder]);
-    assert!(code == 3 && error.contains("no archives"), "{error}");
+    assert!(code == 2 && error.contains("no archives"), "{error}");
     let (_, _, error) = run(&["verify", &good, "--limit", "nonsense=1"]);
     assert!(error.contains("extension-bytes"), "the names are not listed: {error}");
     let (_, _, error) = run(&["verify", &good, "--rules", "ucp-9"]);

@@ -154,7 +154,7 @@ fn a_strict_draft_requires_every_member() {
 fn from_accepts_several_files_and_directories() {
     let (directory, backups) = (scratch(), scratch());
     let backups_path = backups.path().to_str().unwrap();
-    assert_eq!(run(&["rules", "init", "--from", backups_path]).0, 3);
+    assert_eq!(run(&["rules", "init", "--from", backups_path]).0, 2);
 
     let write = |day: usize| write_tar(&backups.path().join(format!("shop-{day:02}.tar")), &shop(day), true);
     let (first, second) = (write(1), write(2));

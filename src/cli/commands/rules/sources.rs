@@ -62,7 +62,7 @@ fn search(directory: &ArchivePath) -> Result<ControlFlow<Exit, Vec<ArchivePath>>
         output::print_error(&format!(
             "found no archives in {directory}; name a backup, or a directory that contains backups"
         ));
-        return Ok(ControlFlow::Break(Exit::Inconclusive));
+        return Ok(ControlFlow::Break(Exit::Usage));
     }
 
     let letters = |name: &str| name.chars().filter(|character| character.is_alphabetic()).collect::<String>();

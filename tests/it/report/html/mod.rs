@@ -186,7 +186,8 @@ fn failures_come_first_and_dates_come_from_names() {
         return;
     }
     // The inconclusive archive is the older one, and both files were written just now.
-    let shell = Shell::new("seq 9000 > data; tar -czf app-2020-01-02.tgz data; head -c 900 app-*.tgz > app-2020-01-03.tgz");
+    let shell =
+        Shell::new("seq 9000 > data; tar -czf app-2020-01-02.tgz data; head -c 900 app-*.tgz > app-2020-01-03.tgz");
     shell.run("veritar verify . --report html=page.html");
     let directory = tempfile::tempdir().unwrap();
     let page = directory.path().join("page.html");
