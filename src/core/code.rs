@@ -621,7 +621,7 @@ codes! {
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled. If no rules match the archive, the finding is an error, even with `--allow-unknown`. If you give `--rules none`, it is only a warning.",
+        "This typically happens when a disk is not mounted, a path is wrong, or the name of a volume is misspelled. The warning becomes an error if veritar looks for matching rules and finds none, even with `--allow-unknown`. It stays a warning if you turn the rules off with `--rules none`.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
@@ -651,7 +651,7 @@ codes! {
         "Keep a digest of the archive, or compress it in a format that has a checksum, such as gzip.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
-        "cpio programs stop after the first archive. veritar reads all of them, as Linux does in an initramfs. An initramfs never uses the cpio variants `binary` and `odc`, so for these the finding is a warning.",
+        "cpio programs stop after the first archive. veritar reads all of them, as Linux does in an initramfs. A file in the cpio variant `binary` or `odc` cannot be an initramfs, so a restore would probably extract only its first archive. For these variants, the finding is a warning.",
         "No action is needed for an initramfs. Split any other file at the reported offset, and extract each part separately.";
     CPIO_ZEROS = "cpio/zeros", Warning, Fail,
         "long run of zeros between or after cpio archives",
@@ -761,7 +761,7 @@ codes! {
         "To choose the rule set yourself, use `--rules ID`.";
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
         "the rules of a second product find errors in the same members",
-        "The archive must pass the rules of every product that veritar recognises in it. If one rule set were enough, someone could add a member to make veritar select less strict rules.",
+        "The archive must pass the rules of every product that veritar recognises in it. Without this requirement, someone could make a bad archive pass by adding a member that makes it look like the backup of a product with less strict rules.",
         "Review the errors that the second product's rules found. If the archive is a backup of only one product, choose that product's rule set with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
         "another directory in the archive is not a usable backup",
@@ -1026,7 +1026,7 @@ codes! {
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd gives each change a revision number, and some numbers are missing from the snapshot. Compaction did not cause these gaps. Gaps can be harmless after a migration from etcd 2, until the first compaction. Two kinds of lost data leave no gap and go unnoticed: the latest changes, and keys that were last changed before the last compaction.",
+        "A restore will succeed, but keys will be missing or outdated. etcd gives each change a revision number, and some numbers are missing from the snapshot. Compaction did not cause these gaps. Gaps can be harmless after a migration from etcd 2, until the first compaction. This check cannot find every loss. It does not notice if the newest changes are missing, or if a key is missing that has not changed since the last compaction.",
         "Use another backup, or take another snapshot if the running etcd still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
@@ -1214,7 +1214,7 @@ codes! {
         "If the item still exists on the original system, run the backup again. If it is gone there too, recreate the item or remove the reference.";
     REFERENCE_INCOMPLETE = "reference/incomplete", Error, Fail,
         "referenced item is incomplete",
-        "The item cannot be used because part of it is missing. For example, an image lacks a layer, or a multi-platform image lacks the images for all of its platforms. Other findings list the missing parts.",
+        "The item cannot be used because part of it is missing. For example, an image lacks a layer, or a multi-platform image has no image for any of its platforms. Other findings list the missing parts.",
         "Push the image again, then run the backup again.";
     REFERENCE_DUPLICATE = "reference/duplicate", Warning, Fail,
         "two members have the same key",
@@ -1266,7 +1266,7 @@ codes! {
         "In the rule file, add a `[[capture]]` rule that extracts the time from a member's name. Give the captured value a name, and set `max-age.time` to that name. Alternatively, remove `max-age`.";
     RULE_SHRUNK = "rule/shrunk", Error, Fail,
         "archive is much smaller than the previous one",
-        "Data rarely shrinks between two backups, so some data is probably missing. By default, veritar only warns if the archive is less than half the size of the previous one. If a rule sets `min-size-ratio`, an archive below that ratio fails.",
+        "Data rarely shrinks between two backups, so some data is probably missing. By default, an archive of less than half the previous size causes a warning, not an error. If a rule sets `min-size-ratio`, an archive below that ratio fails.",
         "Compare the two archives with `veritar diff`. If the new size is correct, use `--severity rule/shrunk=warning` for this run, or compare with a different archive by using `--previous`.";
     // --- private keys ---
     KEY_EMPTY = "key/empty", Error, Fail,
@@ -1320,7 +1320,7 @@ codes! {
         "Take the certificate from another copy, or get it from a running server with `openssl s_client -showcerts`.";
     CERTIFICATE_SIGNATURE = "certificate/signature", Error, Fail,
         "invalid certificate signature",
-        "The certificate was changed after it was signed, so clients will reject it. The signature can also differ because the CA has changed its key. If an earlier key of the CA may have signed the certificate, the finding is a warning. It is only a note for a CA's new certificate that its old key signed, as `docker swarm ca --rotate` does.",
+        "The certificate was changed after it was signed, so clients will reject it. The signature can also differ because the CA has changed its key. If an earlier key of the CA may have signed the certificate, the finding is a warning. `docker swarm ca --rotate` signs the CA's new certificate with the CA's old key. For a certificate of this kind, the finding is only a note.",
         "Get another copy of the certificate, and compare the two.";
     CERTIFICATE_EXPIRED = "certificate/expired", Error, Fail,
         "certificate is expired",

@@ -134,18 +134,19 @@ limits! {
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
     /// Maximum compression ratio. By default, each compressed byte may expand to 1,000 bytes. 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Number of bytes that one compression layer may produce in addition to those that `ratio` allows. For this limit,
-    /// 32 zeros count as one byte. The default therefore allows 32 GiB of zeros.
+    /// Extra allowance for decompressing one compression layer. The layer may expand to `ratio` times its compressed
+    /// size, plus this amount. For this limit, 32 zeros count as one byte. The default therefore allows 32 GiB of
+    /// zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Number of decompressed bytes that the inner archives and image layers of a file may produce in addition to those
-    /// that `ratio` allows. All of them share this amount. If you set `ratio-after-bytes` higher than this limit, this
-    /// limit rises to the same value.
+    /// Extra allowance for decompressing the inner archives and image layers of a file. Together, they may expand to
+    /// `ratio` times the bytes read from the file, plus this amount. If you set `ratio-after-bytes` higher than this
+    /// limit, this limit rises to the same value.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Number of inner archives, compressed members and image layers that veritar opens in a file of any size. For
-    /// every 4 bytes that veritar has read from the file, it may open one more.
+    /// Number of inner archives, compressed members and image layers that veritar may open even in the smallest file.
+    /// For every 4 bytes that veritar has read from the file, it may open one more.
     inner_archives: "inner-archives" = 25_000;
-    /// Space that salvaging may use in addition to the space that `ratio` allows for the file. Memory and the files in
-    /// `TMPDIR` count together.
+    /// Extra allowance for the temporary data of salvaging. This data may take `ratio` times the size of the file, plus
+    /// this amount. Memory and the files in `TMPDIR` count together.
     temporary_bytes: "temporary-bytes" = GIB;
     /// Number of bytes that salvaging may decode while it searches a damaged file for readable data. Failed attempts
     /// count too. veritar adds to this amount according to the size of the file. It adds more for each gzip, bzip2 or
@@ -160,8 +161,8 @@ limits! {
     /// Maximum memory for the window (dictionary) of an xz, lzip or zstd decoder. Files written by `xz -9` need 64 MiB.
     /// The zstd program has the same default limit as veritar.
     decoder_memory: "decoder-memory" = 128 * MIB;
-    /// Maximum number of findings with the same code and severity that a report lists. The report only counts any
-    /// further ones. Reaching this limit does not change the verdict.
+    /// Maximum number of findings with the same code and severity that a report lists. Further findings are counted,
+    /// but not listed. Reaching this limit does not change the verdict.
     findings_per_code: "findings-per-code" = 100;
     /// Maximum number of paths that veritar remembers. It needs them to detect two members with the same path.
     unique_paths: "unique-paths" = 16 * MIB;
@@ -187,8 +188,8 @@ limits! {
     /// size that etcd recommends. This limit also sets the maximum number of references between pages, which is eight
     /// times as high.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
-    /// Maximum number of pages of a bbolt database that may overlap at one position. One page can span several blocks
-    /// of the file. A new page can therefore overlap an old, free page whose space it reuses.
+    /// In a bbolt database, a page can span several blocks of the file, and a new page can reuse some blocks of an old,
+    /// freed page. This is the maximum number of pages that may claim the same block.
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Maximum number of pages that are checked in an SQLite database. Each page takes about 60 bytes of memory. With 4
     /// KiB pages, the default is enough for a database of 64 GiB.

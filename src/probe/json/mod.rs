@@ -62,9 +62,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ),
         (
             "size",
-            "pointer to a size in bytes. Use it with `defines` if the document describes another object, such as a \
-             blob, and states the size of that object. Other members may also state a size when they refer to the \
-             object. The two sizes must then be equal",
+            "pointer to a size in bytes. Use it together with `defines`. For example, a database row may define a blob \
+             and give its size. If a manifest refers to that blob and also gives a size, the two sizes must be equal",
         ),
         (
             "refers",
@@ -75,9 +74,10 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ),
         (
             "refers-size",
-            "pointer to the size that the referenced member must have. For example, if `refers` is \
-             `/layers/*/digest`, then `/size` selects the key `size` in the same element of `layers`. In general, the \
-             pointer is relative to the element that the last `*` in `refers` matched. If `refers` has no `*`, the \
+            "pointer to the size that the referenced member must have. For example, with `refers` set to \
+             `/layers/*/digest` and `refers-size` set to `/size`, the size for `/layers/0/digest` comes from \
+             `/layers/0/size`. That is, veritar appends this pointer to the part of `refers` that ends with the last \
+             `*`. If `refers` has no `*`, the \
              pointer starts at the top of the document",
         ),
         (

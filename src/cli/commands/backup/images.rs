@@ -34,8 +34,8 @@ pub(super) struct ImagesArgs {
     replica: Option<String>,
     /// Directory that contains docker/registry/v2
     ///
-    /// veritar reads the images from this directory. If you also give --volume, that option changes only the paths in
-    /// the archive. The images then get the paths that they would have in that volume.
+    /// veritar reads the images from this directory. If you also give --volume, veritar still reads the images from
+    /// this directory, but stores them in the archive under the paths that they would have in the volume.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "replica")]
     directory: Option<PathBuf>,
     /// PersistentVolumeClaim with the images of MSR 3
