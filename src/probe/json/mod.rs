@@ -77,8 +77,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             "pointer to the size that the referenced member must have. For example, with `refers` set to \
              `/layers/*/digest` and `refers-size` set to `/size`, the size for `/layers/0/digest` comes from \
              `/layers/0/size`. That is, veritar appends this pointer to the part of `refers` that ends with the last \
-             `*`. If `refers` has no `*`, the \
-             pointer starts at the top of the document",
+             `*`. If `refers` has no `*`, the pointer starts at the top of the document",
         ),
         (
             "unless",
