@@ -1226,7 +1226,7 @@ codes! {
         "Build and push the image again, then run the backup again.";
     IMAGE_LAYER_REFUSED = "image/layer-refused", Error, Fail,
         "image layer is rejected by a container engine",
-        "dockerd and containerd disagree about such a layer: one accepts it, and the other rejects it.",
+        "Such a layer is accepted by only one of dockerd and containerd. The other rejects it.",
         "Build and push the image again, then run the backup again.";
     IMAGE_NAME = "image/name", Error, Fail,
         "image name contains upper-case letters",
