@@ -66,7 +66,7 @@ pub struct Code {
     pub title: &'static str,
     /// The reason why the problem matters for a restore, in full sentences.
     pub why: &'static str,
-    /// What the user should do, in full sentences. The most useful step comes first.
+    /// The steps that the user should take, in full sentences. The most useful step comes first.
     pub fix: &'static str,
 }
 

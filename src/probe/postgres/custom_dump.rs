@@ -109,7 +109,7 @@ struct CustomDumpProbe {
     rows: RowsProbe,
     /// Validates the rows, if the dump declares UTF-8 as its encoding.
     utf8: Option<Utf8Check>,
-    /// What a restore of the dump would create.
+    /// The objects that a restore of the dump would create.
     restored: DumpObjects,
     result: ProbeResult,
     /// The line ends at the start of the dump, where the table of contents holds SQL statements.

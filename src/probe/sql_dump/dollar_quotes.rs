@@ -13,7 +13,7 @@ pub(super) struct DollarQuote {
     matched: usize,
 }
 
-/// What a dollar sign has turned out to begin.
+/// The meaning of the text that follows a dollar sign.
 pub(super) enum TagResult {
     Tag,
     /// Something else, such as the parameter `$1`.

@@ -256,7 +256,7 @@ fn required_files(located: &[Located<'_>], archives: usize) -> BTreeMap<Requirem
     required
 }
 
-/// What the archive holds of one directory.
+/// A summary of the archive's members in one directory.
 #[derive(Default)]
 struct DirectoryState {
     is_member: bool,

@@ -25,7 +25,7 @@ impl RollingCrc {
         }
 
         // CRC-32 inverts all bits at the start and at the end. This adds the same constant to the CRC of every window,
-        // namely the CRC of a window of zeros. Moving the window multiplies that constant by x⁸, too. `correction`
+        // namely the CRC of a window of zeros. Moving the window also multiplies that constant by x⁸. `correction`
         // removes the multiplied constant and puts the original one back.
         let zeros = !multiply(!0, shift);
         let correction = zeros ^ multiply(zeros, X_TO_THE_8);

@@ -69,7 +69,7 @@ pub(super) struct Lister {
     pub(super) error: Option<io::Error>,
 }
 
-/// What remains to be reported after the last line.
+/// The results that are reported after the last line of the listing.
 #[derive(Default)]
 pub(super) struct Listed {
     /// The findings about extraction.
