@@ -102,12 +102,12 @@ limits! {
     /// them. The Rust library tar-core has the same limit.
     sparse_regions: "sparse-regions" = 10_000;
     /// Maximum total size of the holes that veritar expands in sparse members. To hash or write a sparse member,
-    /// veritar must fill its holes with zeros. Hashing them takes half a second per gigabyte. If veritar needs the
-    /// zeros only for a digest, reaching this limit does not stop the check. veritar then omits that digest and reports
-    /// a note.
+    /// veritar must fill its holes with zeros. Hashing them takes half a second per gigabyte. If veritar reaches this
+    /// limit while it only computes a digest, it omits that digest, reports a note, and continues the check.
     hole_bytes: "hole-bytes" = 32 * GIB;
     /// Maximum length in bytes of a path that can be restored. A longer path causes the error `tar/long-path`. The
-    /// default is the longest path that Linux allows: 4 KiB (PATH_MAX), less one byte for the final NUL.
+    /// default is the longest path that Linux allows. That is 4 KiB (PATH_MAX), minus one byte for the NUL character
+    /// that ends a path.
     path_bytes_warn: "path-bytes-warn" = 4 * KIB - 1;
     /// Maximum length in bytes of a path that veritar reads.
     path_bytes: "path-bytes" = 64 * KIB;
@@ -117,11 +117,12 @@ limits! {
     /// Maximum number of compression and encryption layers around one archive. For example, a `.tar.gz.gpg` file has
     /// two.
     layers: "layers" = 4;
-    /// Maximum number of levels of inner archives that veritar reads. An inner archive is an archive that is a member
-    /// of another archive.
+    /// Maximum depth to which veritar reads archives inside other archives. For example, a tar inside a backup is at
+    /// depth 1, and a tar inside that tar is at depth 2.
     nested_archives: "nested-archives" = 4;
-    /// Maximum nesting depth of the packets in one OpenPGP message. gpg and the OpenPGP library Sequoia allow deeper
-    /// nesting, but backups do not need it.
+    /// Maximum nesting depth of the packets in one OpenPGP message. For example, an encrypted packet may contain a
+    /// compressed packet, which contains the data. gpg and the OpenPGP library Sequoia allow deeper nesting, but
+    /// backups do not need it.
     openpgp_nesting: "openpgp-nesting" = 4;
     /// Maximum number of session-key packets in one OpenPGP message. A message has one such packet for each passphrase
     /// or recipient. An attempt to decrypt one packet can take a third of a second.
@@ -134,40 +135,42 @@ limits! {
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
     /// Maximum compression ratio. By default, each compressed byte may expand to 1,000 bytes. 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Extra allowance for decompressing one compression layer. The layer may expand to `ratio` times its compressed
-    /// size, plus this amount. For this limit, 32 zeros count as one byte. The default therefore allows 32 GiB of
-    /// zeros.
+    /// Number of bytes by which one compression layer may exceed `ratio`. For example, with the defaults, a layer of 1
+    /// MiB may expand to 1,000 MiB plus 1 GiB. For this limit, 32 zeros count as one byte. The default therefore allows
+    /// 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Extra allowance for decompressing the inner archives and image layers of a file. Together, they may expand to
-    /// `ratio` times the bytes read from the file, plus this amount. If you set `ratio-after-bytes` higher than this
-    /// limit, this limit rises to the same value.
+    /// Number of bytes to which the inner archives and image layers of a file may expand in total, however small the
+    /// file is. Each byte that veritar reads from the file allows `ratio` more bytes. If `ratio-after-bytes` is higher
+    /// than `budget-bytes`, veritar uses the higher value here too.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Number of inner archives, compressed members and image layers that veritar may open even in the smallest file.
-    /// For every 4 bytes that veritar has read from the file, it may open one more.
+    /// Number of inner archives that veritar may open in a file, however small the file is. For every 4 bytes that
+    /// veritar reads from the file, it may open one more. Compressed members and image layers also count as inner
+    /// archives here.
     inner_archives: "inner-archives" = 25_000;
-    /// Extra allowance for the temporary data of salvaging. This data may take `ratio` times the size of the file, plus
-    /// this amount. Memory and the files in `TMPDIR` count together.
+    /// Amount of temporary data that veritar may store while it salvages a file, however small the file is. Each byte
+    /// of the file allows `ratio` more bytes. The data in memory and the files in `TMPDIR` count together.
     temporary_bytes: "temporary-bytes" = GIB;
-    /// Number of bytes that salvaging may decode while it searches a damaged file for readable data. Failed attempts
-    /// count too. veritar adds to this amount according to the size of the file. It adds more for each gzip, bzip2 or
-    /// xz frame that turns out to have a correct checksum.
+    /// Number of bytes that veritar may decode while it searches a damaged file for readable data. Failed attempts
+    /// count too. Each byte of the file allows 64 more bytes. The allowance also grows whenever veritar finds a piece
+    /// of gzip, bzip2 or xz data with a correct checksum.
     salvage_work_bytes: "salvage-work-bytes" = 256 * MIB;
     /// Limits the size of a file that is repaired from PAR2 files. Normally, the repaired file is no larger than the
-    /// damaged file and the recovery data together. It may exceed that size by this many bytes. Only files with
-    /// repeated blocks, such as zeros, need the extra bytes.
+    /// damaged file and the recovery data together. This limit says how many bytes larger it may be. A repaired file
+    /// can only be larger if it contains repeated blocks, such as blocks of zeros.
     par2_growth_bytes: "par2-growth-bytes" = GIB;
     /// Maximum decompressed size of one layer. 0 means no limit.
     output_bytes: "output-bytes" = 0;
-    /// Maximum memory for the window (dictionary) of an xz, lzip or zstd decoder. Files written by `xz -9` need 64 MiB.
-    /// The zstd program has the same default limit as veritar.
+    /// Maximum memory for the window of an xz, lzip or zstd decoder. The window, also called the dictionary, is the
+    /// recent data that the decoder must keep. Files written by `xz -9` need 64 MiB. The zstd program has the same
+    /// default limit as veritar.
     decoder_memory: "decoder-memory" = 128 * MIB;
     /// Maximum number of findings with the same code and severity that a report lists. Further findings are counted,
     /// but not listed. Reaching this limit does not change the verdict.
     findings_per_code: "findings-per-code" = 100;
     /// Maximum number of paths that veritar remembers. It needs them to detect two members with the same path.
     unique_paths: "unique-paths" = 16 * MIB;
-    /// Maximum memory for remembering symbolic links. veritar needs them to detect members that would be extracted
-    /// through a link, and so end up somewhere else.
+    /// Maximum memory for remembering symbolic links. veritar needs them to detect members whose path leads through a
+    /// link. For example, if `data` is a link to `/etc`, the member `data/passwd` would be extracted to `/etc/passwd`.
     symlink_bytes: "symlink-bytes" = 64 * MIB;
     /// Maximum memory for remembering the names in a cpio archive. veritar needs the names to resolve hard links. Each
     /// name takes 256 bytes plus the length of its path.
@@ -175,43 +178,45 @@ limits! {
     /// Maximum number of symbolic links that are followed for one path. A longer chain is reported as
     /// `entry/link-loop`. Linux has the same limit.
     symlink_steps: "symlink-steps" = 40;
-    /// Maximum size of a member that veritar holds in memory to check it. Only some formats need this, such as PEM and
-    /// JSON.
+    /// Maximum size of a member that veritar loads into memory in order to check it. veritar loads only members in
+    /// certain formats, such as PEM and JSON.
     probe_bytes: "probe-bytes" = 16 * MIB;
-    /// Maximum memory for the encrypted Raft log of a Swarm. The log may come before its key in the archive, so veritar
-    /// keeps the log in memory until it reaches the key. At this limit, veritar keeps only the start of each large
-    /// record, which is enough to test the key. If that does not free enough memory, veritar drops the oldest log
-    /// entries.
+    /// Maximum memory for the encrypted Raft log of a Swarm. In the archive, the log may come before the key that
+    /// decrypts it. veritar therefore keeps the log in memory until it has read the key. If the log exceeds this limit,
+    /// veritar keeps only the start of each large log entry. The start is enough to test whether the key is the right
+    /// one. If the log is still too large, veritar drops the oldest log entries.
     raft_held_bytes: "raft-held-bytes" = 32 * MIB;
     /// Maximum number of pages that are checked in a bbolt database, such as an etcd snapshot. Each page takes 100
     /// bytes of memory. With 4 KiB pages, the default is enough for a database of 16 GiB. That is twice the largest
-    /// size that etcd recommends. This limit also sets the maximum number of references between pages, which is eight
-    /// times as high.
+    /// size that etcd recommends. Pages also contain links to other pages. The total number of these links is limited
+    /// to eight times `bbolt-pages`.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
-    /// In a bbolt database, a page can span several blocks of the file, and a new page can reuse some blocks of an old,
-    /// freed page. This is the maximum number of pages that may claim the same block.
+    /// Maximum number of pages that may overlap at one place in a bbolt database. Some overlap is normal. When bbolt
+    /// frees a large page, the old header of that page stays in the file. bbolt may then write new pages into the space
+    /// that the old header still describes.
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Maximum number of pages that are checked in an SQLite database. Each page takes about 60 bytes of memory. With 4
     /// KiB pages, the default is enough for a database of 64 GiB.
     sqlite_pages: "sqlite-pages" = 16 * MIB;
     /// Maximum memory for applying SQLite logs to their databases. veritar keeps the changed pages of each log in
     /// memory. A log is normally no larger than 4 MiB. In an archive, a database and its log are separate members.
-    /// veritar therefore also keeps the earlier member in memory until it reaches the later one. If you set
-    /// `probe-bytes` higher than this limit, this limit rises to the same value.
+    /// Whichever of the two comes first also stays in memory until veritar has read the second. If `probe-bytes` is
+    /// higher than `sqlite-log-bytes`, veritar uses the higher value here too.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
-    /// Maximum number of names and references that veritar remembers. It needs them to detect that one member refers to
-    /// another that is missing. Each name or reference takes about 50 bytes of memory. The backup of a registry has
-    /// about 25 for each image.
+    /// Maximum number of names and references that veritar remembers. For example, the manifest of an image refers to
+    /// image layers by their names. veritar compares the references with the names to find missing members. Each name
+    /// or reference takes about 50 bytes of memory. In the backup of a registry, each image needs about 25 names and
+    /// references.
     references: "references" = 16 * MIB;
-    /// Maximum total size of the image layers that veritar unpacks in the backup of a registry. Beyond this size,
-    /// veritar only compares the image layers with their digests. It reports this in a note, and the verdict does not
-    /// change.
+    /// Maximum total size of the image layers that veritar unpacks in the backup of a registry. For the remaining image
+    /// layers, veritar only checks the digests. The report then has a note, and the verdict does not change.
     layer_bytes: "layer-bytes" = 10_000_000_000;
-    /// Maximum number of members that veritar tracks to detect gaps in a numbered sequence, such as table rows in files
-    /// named `1`, `2` and `3`. Each member takes one bit of memory.
+    /// Maximum number of numbered members that veritar checks for gaps. For example, the rows of a table may be stored
+    /// in members named `1`, `2` and `3`. Each member takes one bit of memory.
     group_numbers: "group-numbers" = 64 * MIB;
     /// Maximum number of roots that veritar checks in one archive. A root is a directory that may contain the backup of
-    /// a product, such as `var/lib/docker/swarm`. veritar prefers the roots with the shortest paths.
+    /// a product, such as `var/lib/docker/swarm`. If there are too many roots, veritar prefers those with the directory
+    /// name that the product uses. Among these, it prefers the roots nearest to the top of the archive.
     roots: "roots" = 4 * KIB;
     /// Maximum number of keys, certificates and log files that veritar remembers in order to compare them with each
     /// other.
@@ -221,8 +226,9 @@ limits! {
     checksum_bytes: "checksum-bytes" = 256 * MIB;
     /// Maximum number of certificates in one member. For comparison, the bundle of all public CAs has 150.
     certificates: "certificates" = 256;
-    /// Maximum memory for remembering the members that `veritar diff` compares, or that `veritar find` has found. Each
-    /// member takes about 110 bytes plus the length of its path.
+    /// Maximum memory for the list of members in `veritar diff` and `veritar find`. `diff` remembers the members that
+    /// it compares, and `find` remembers the members that it has found. Each member takes about 110 bytes plus the
+    /// length of its path.
     compared_bytes: "compared-bytes" = GIB;
     /// Maximum memory for the members that `veritar rules init` remembers while it drafts rules. Each member takes 256
     /// bytes plus the length of its path.

@@ -13,8 +13,9 @@ use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "digest",
-    about: "records the path and the SHA-256 of a file. Other members can then refer to the file by its path, or as \
-            `sha256:…`. If the name of the file is a SHA-256 digest, the content must have that digest",
+    about: "records the path and the SHA-256 of a file. Other members can then refer to the file by its path, or by \
+            its digest in the form `sha256:…`. Some files are named after their SHA-256. For those files, the probe \
+            also checks that the content matches the name",
     digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| Box::new(DigestProbe::new(input)))
 };

@@ -21,7 +21,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("instance", "cluster ID, from the label `com.docker.ucp.InstanceID`"),
         (
             "advertise-address",
-            "address or host name at which other nodes reach the container, as given in its arguments or environment",
+            "address or host name at which other nodes reach the container. The probe reads it from the arguments or \
+             environment variables of the container",
         ),
     ],
     ..ProbeKind::new(|input| {

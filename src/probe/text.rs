@@ -15,10 +15,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("empty", "whether the file may be empty: `allowed` (the default) or `refused`"),
         (
             "facts",
-            "reports text from the file as a fact. Write `NAME=START`, where START is the text with which a line \
-             begins. The probe finds the first such line, and reports the rest of it as the fact NAME. For example, \
-             `version=Version:` reports the text after `Version:`. To report the first line of the file, leave START \
-             empty, as in `version=`",
+            "text from the file to report as facts, each in the form `NAME=START`. For example, with \
+             `version=Version:`, the probe finds the first line that begins with `Version:`. It reports the rest of \
+             that line as the fact `version`. To report the entire first line of the file, write nothing after the \
+             `=`, as in `version=`",
         ),
     ],
     facts: &[

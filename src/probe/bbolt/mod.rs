@@ -30,17 +30,24 @@ use tree::{PageUse, TreeCheck};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "bbolt",
-    about: "checks a database in the bbolt format, which programs such as etcd use. The probe checks the length of \
-            the file, the meta pages (the file's headers), the freelist (the list of unused pages), and every page in \
-            use",
+    about: "checks a database in the bbolt format, which programs such as etcd use. The file is divided into pages. \
+            The probe checks the following:\n\
+            \n\
+            - The length of the file.\n\
+            - The meta pages, which are the headers of the file.\n\
+            - The freelist, which is the list of unused pages.\n\
+            - Every page that is in use",
     settings: &[(
         "empty",
-        "`allowed` accepts an empty file. bbolt does not reject an empty file, but creates a new database in it, \
-         without any data",
+        "`allowed` accepts an empty file. When bbolt opens an empty file, it starts a new database without any data",
     )],
     facts: &[
         ("page-size", "page size in bytes"),
-        ("pages", "number of pages that the database has allocated; the file may be larger than these pages"),
+        (
+            "pages",
+            "number of pages that the database has allocated; the file may have unused space after the last of these \
+             pages",
+        ),
         ("txid", "ID of the last transaction"),
         ("free-pages", "number of pages on the freelist, if the database has one"),
         ("buckets", "number of buckets (collections of keys), including buckets inside other buckets"),

@@ -31,8 +31,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
             - the `backup_manifest` of PostgreSQL",
     settings: &[(
         "complete",
-        "`yes` means that every file in the directory of the list must appear in the list. Lists in the formats of \
-         mtree, BagIt and PostgreSQL must always be complete, even without this setting",
+        "`yes` means that the list must have a checksum for every file in its directory. For lists in the formats of \
+         mtree, BagIt and PostgreSQL, veritar requires this even without the setting",
     )],
     facts: &[
         ("format", "`checksums`, `mtree` or `backup-manifest`"),

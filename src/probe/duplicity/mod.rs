@@ -28,14 +28,18 @@ use name::{BackupTime, FileRole, SetFile};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "duplicity",
-    about: "checks a manifest, volume or signature file of the backup program duplicity. With a [reference \
-            rule](#checks-across-members), the probe also checks that each chain is complete. A chain is a full \
-            backup and the incremental backups after it. In addition, each volume must then have the SHA-1 that its \
-            manifest states",
+    about: "checks a manifest, volume or signature file of the backup program duplicity. Each run of duplicity stores \
+            its data in files that are called volumes, and lists those volumes in a manifest. A full backup and the \
+            incremental backups after it form a *chain*.\n\
+            \n\
+            With a [reference rule](#checks-across-members), the probe also checks the following:\n\
+            \n\
+            - Each chain is complete.\n\
+            - Each volume has the SHA-1 that its manifest states",
     settings: &[(
         "check",
-        "`files` changes what the reference rule checks. The rule then checks only that the newest chain contains at \
-         least one backed-up file. It does not check whether chains are complete, or the SHA-1 of volumes",
+        "`files` replaces the two checks above with a different one. The reference rule then checks only that the \
+         newest chain contains at least one backed-up file",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))

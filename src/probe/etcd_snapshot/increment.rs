@@ -18,7 +18,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             rule](#checks-across-members), the probe also checks that no incremental snapshot is missing after the \
             latest full snapshot.\n\
             \n\
-            For two kinds of snapshot, this probe does not check the SHA-256, so give the `[[entry]]` a second probe:\n\
+            Two kinds of snapshot need a second probe to check their SHA-256. Add that probe to the same `[[entry]]`:\n\
             \n\
             - For an uncompressed full snapshot, add the probe `etcd-snapshot`.\n\
             - For a gzip file, add the probe `archive` with `content = \"sha256-trailer\"`",

@@ -76,7 +76,7 @@ pub(crate) const INCREMENT: ProbeKind = increment::KIND;
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "etcd-snapshot",
     about: "checks an etcd snapshot, which consists of a bbolt database followed by its SHA-256. The database must be \
-            intact and match the SHA-256",
+            intact, and it must match the SHA-256",
     settings: &[
         (
             "digest",
@@ -94,8 +94,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ("txid", "ID of the last transaction"),
         (
             "members",
-            "number of etcd servers in the cluster. If the cluster was once restored from a backup, etcd versions \
-             before 3.5 also count the servers from before that restore",
+            "number of etcd servers in the cluster. Before etcd 3.5, the number can be too high if the cluster was \
+             once restored from a backup. It then also includes the servers that the cluster had before the restore",
         ),
         ("consistent-index", "index of the last Raft entry that was applied"),
         ("term", "Raft term of the last entry that was applied; missing before etcd 3.5"),

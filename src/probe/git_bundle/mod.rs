@@ -29,11 +29,14 @@ use pack::PackReader;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "git-bundle",
-    about: "checks a Git bundle: its header, the checksum of its pack, and whether git can clone from it.\n\
+    about: "checks a Git bundle, which is a file with the history of a repository. A bundle consists of a header and \
+            a *pack*, which holds the Git objects. The probe checks the header, the checksum of the pack, and whether \
+            git can clone from the bundle.\n\
             \n\
             Gitaly, the Git service of GitLab, writes numbered incremental bundles, such as \
-            `REPOSITORY/BACKUP/002.bundle`. Each needs the bundle with the previous number. With a [reference \
-            rule](#checks-across-members), the probe also checks that the previous bundle exists",
+            `REPOSITORY/BACKUP/002.bundle`. Each of these bundles depends on the one with the previous number, here \
+            `001.bundle`. With a [reference rule](#checks-across-members), the probe also checks that the previous \
+            bundle exists",
     facts: &[
         ("version", "version of the bundle format: `2` or `3`"),
         ("object-format", "hash algorithm of the repository: `sha1` or `sha256`"),

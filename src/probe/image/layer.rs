@@ -33,8 +33,8 @@ use crate::result::ProbeResult;
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image-layer",
     about: "checks a layer of a container image. The image layer must be a tar archive that container engines can \
-            unpack. It may be compressed. Its uncompressed content must have the SHA-256 that the configuration of \
-            the image states",
+            unpack. It may be compressed. The configuration of the image states a SHA-256 for each image layer. The \
+            uncompressed content must match that SHA-256",
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
         Box::new(LayerProbe { path, reader: LayerReader::new(input) })

@@ -16,8 +16,9 @@ use crate::result::ProbeResult;
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "image",
     about: "checks a JSON file that describes container images. This can be the manifest of an image, the \
-            configuration of an image, or the list of images for `docker load` (`manifest.json`). The layers of each \
-            image must match its configuration. The name of the image must be one that container engines accept",
+            configuration of an image, or the list of images for `docker load` (`manifest.json`). The image layers \
+            must match the configuration of their image. Each image name must have a form that container engines \
+            accept",
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
         check_whole(input, move |content, result| check(content, &path, result))

@@ -32,59 +32,75 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "json",
-    about: "checks a JSON or YAML document, which must be well-formed. The settings can also require values in the \
-            document, or require that the members it refers to exist.\n\
+    about: "checks a JSON or YAML document, which must be well-formed. With the settings, you can also require \
+            certain values in the document.\n\
             \n\
             The settings select values with *pointers* (JSON pointers, RFC 6901). For example, the pointer \
-            `/config/name` selects the key `name` in the object `config`",
+            `/config/name` selects the key `name` in the object `config`.\n\
+            \n\
+            The probe can also collect references for a [`[[reference]]` rule](#checks-across-members). For example, \
+            suppose that each customer and each order is a JSON file:\n\
+            \n\
+            - A customer file contains `{\"id\": \"c42\"}`. Give these files the setting `defines = [\"/id\"]`. This \
+            customer is then known by the name `c42`.\n\
+            - An order file contains `{\"customer\": \"c42\"}`. Give these files the setting `refers = \
+            [\"/customer\"]`. This order then needs a member that is known by the name `c42`",
     settings: &[
         ("syntax", "`json` (the default) or `yaml`; only the first document of a YAML file is checked"),
-        ("required", "pointers to values that must exist and not be null"),
-        ("not-empty", "pointers to values that must exist, and must not be null, false or empty"),
+        ("required", "pointers to values that must exist. A value of null counts as missing"),
+        ("not-empty", "like `required`, but false and empty values also count as missing"),
         ("object", "`required` means that the document must be an object with at least one key"),
-        ("facts", "`NAME=POINTER` reports the value at POINTER as the fact NAME, as in `phase=/status/phase`"),
+        (
+            "facts",
+            "values to report as facts, each in the form `NAME=POINTER`. For example, `phase=/status/phase` reports \
+             the value at `/status/phase` as the fact `phase`",
+        ),
         (
             "schemes",
-            "like `facts`, for a value that is a URL. The fact is only the scheme of the URL, such as `mysql`, \
-             because the rest of the URL may contain a password",
+            "like `facts`, for a value that is a URL. The probe reports only the scheme of the URL, such as `mysql` \
+             for `mysql://…`. It leaves out the rest, which may contain a password",
         ),
         (
             "defines",
-            "pointers to the names by which other members can refer to this member. For example, with `/id`, the \
-             value of the key `id` is such a name. To build one name from several values, put each pointer in braces, \
-             as in `{/name}:{/tag}`",
+            "pointers to values that serve as names of this document, such as `/id` in the example above. Other \
+             members can refer to the document by these names. To build one name from several values, put each \
+             pointer in braces, as in `{/name}:{/tag}`",
         ),
         (
             "unique",
             "pointer to a value that identifies the document, such as the ID of a row. No two members in a directory \
-             may have the same value. If you give several pointers, veritar uses the first one that finds a value. \
-             The empty pointer selects the whole document",
+             may have the same value. If you give several pointers, veritar uses the first one that finds a value. To \
+             compare entire documents instead of one value, give an empty string as the pointer",
         ),
         (
             "size",
-            "pointer to a size in bytes. Use it together with `defines`. For example, a database row may define a blob \
-             and give its size. If a manifest refers to that blob and also gives a size, the two sizes must be equal",
+            "pointer to the size in bytes of the item that the document describes. This setting needs `defines`. For \
+             example, the document `{\"id\": \"logo\", \"bytes\": 512}` describes a stored file. Set `defines` to \
+             `/id`, and `size` to `/bytes`. If a reference to `logo` also states a size, that size must be 512",
         ),
         (
             "refers",
-            "pointers to references. A reference is a value that names another member, which must exist. A `*` in a \
-             pointer matches every element of an array, or every key of an object. For example, `/layers/*/digest` \
-             finds one reference in each element of `layers`. To tell veritar what to call the referenced member in \
-             messages, put a word and `=` before the pointer, as in `layer=/layers/*/digest`",
+            "pointers to references, such as `/customer` in the example above. Each reference is the name of another \
+             member, which must exist. These pointers have two extra features:\n\
+             - A `*` matches every element of an array, or every key of an object. For example, `/layers/*/digest` \
+             finds one reference in each element of `layers`\n\
+             - A label before the pointer makes messages clearer. For example, with `layer=/layers/*/digest`, \
+             messages call the missing member a \"layer\"",
         ),
         (
             "refers-size",
-            "pointer to the size that the referenced member must have. For example, with `refers` set to \
-             `/layers/*/digest` and `refers-size` set to `/size`, the size for `/layers/0/digest` comes from \
-             `/layers/0/size`. That is, veritar appends this pointer to the part of `refers` that ends with the last \
-             `*`. If `refers` has no `*`, the pointer starts at the top of the document",
+            "pointer to the size that the referenced member must have. How you write this pointer depends on \
+             `refers`:\n\
+             - If `refers` has no `*`, write the full pointer\n\
+             - If `refers` has a `*`, write only the part after the `*`. For example, suppose that `refers` is \
+             `/layers/*/digest`, and that the sizes are at `/layers/*/size`. Then write `/size`\n\
+             - If `refers` has more than one `*`, write only the part after the last one",
         ),
         (
             "unless",
             "pointers to values that make a reference optional. For example, with `/deleted`, the referenced member \
-             may be missing if `deleted` is true. Any value counts as true unless it is null, false or empty. Like \
-             the pointer in `refers-size`, these pointers are relative to the element that the last `*` in `refers` \
-             matched",
+             may be missing if `deleted` is true. Null, false and empty values count as false, and all other values \
+             count as true. Write these pointers in the same way as the pointer in `refers-size`",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),

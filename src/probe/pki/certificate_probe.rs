@@ -24,8 +24,9 @@ use crate::settings::{has_word, parse_setting};
 pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
     name: "certificate",
     about: "checks a file with X.509 certificates in PEM or DER format. Each certificate must be well-formed. It must \
-            also be valid on the restore date, which is today unless you give `--at`. If the file also contains the \
-            certificate of the issuer, the probe verifies the issuer's signature",
+            also be valid on the restore date. That date is today, or the date that you give with `--at`. If the \
+            issuer of a certificate is in the same file, the probe also verifies the issuer's signature on that \
+            certificate",
     settings: &[
         ("authority", "`required` means that the file must contain a CA certificate"),
         ("empty", "`allowed` accepts an empty file"),
@@ -46,8 +47,8 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("subject", "subject of each of the first 16 certificates, in order"),
         (
             "common-name",
-            "common name (CN) in the subject of the first certificate. Programs use the first certificate in a file \
-             as their own",
+            "common name (CN) in the subject of the first certificate. The first certificate is the one with which a \
+             program identifies itself",
         ),
         ("organization", "organization (O) in the subject of the first certificate"),
         ("organizational-unit", "organizational unit (OU) in the subject of the first certificate"),

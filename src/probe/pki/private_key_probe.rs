@@ -19,15 +19,15 @@ use crate::result::{ContentFault, ProbeResult};
 pub(crate) static PRIVATE_KEY: ProbeKind = ProbeKind {
     name: "private-key",
     about: "checks a file with a private key in DER or PEM format (PKCS#8, PKCS#1 or SEC 1). The key may be \
-            encrypted, and its PEM block may have header fields. The key must be well-formed, and its parts must \
-            match each other. The probe also warns if the key is too short to be secure",
+            encrypted, and its PEM block may have header fields. The key must be well-formed, and the numbers that it \
+            consists of must be consistent with each other. The probe also warns if the key is too short to be secure",
     facts: &[
         ("encoding", "`PEM` or `DER`"),
         ("format", "`PKCS#8`, `PKCS#1`, `SEC 1`, `DSA` or `OpenSSH`"),
         (
             "algorithm",
-            "key algorithm, such as `RSA`, `P-256` or `Ed25519`; missing if the encryption of the key hides the \
-             algorithm",
+            "key algorithm, such as `RSA`, `P-256` or `Ed25519`; missing if the key is encrypted in a way that hides \
+             the algorithm",
         ),
         ("bits", "key size in bits"),
         ("encrypted", "`yes` if the key is encrypted, otherwise `no`"),

@@ -18,9 +18,9 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-control",
-    about: "verifies the checksum of PostgreSQL's control file, `global/pg_control`. If the server was stopped for \
-            the backup, this file also says which part of the write-ahead log (WAL) the server needs in order to \
-            start. A `[[checksums]]` rule then checks that the archive contains that part",
+    about: "verifies the checksum of PostgreSQL's control file, `global/pg_control`. In the backup of a stopped \
+            server, the probe also reads from this file which part of the write-ahead log (WAL) the server needs at \
+            startup. A `[[checksums]]` rule then checks that the archive contains that part of the WAL",
     facts: &[
         ("state", "`shut-down` if the server was stopped when the file was copied, otherwise `running`"),
         ("page-checksums", "`on` if tables and indexes have checksums, otherwise `off`; missing before PostgreSQL 11"),

@@ -14,8 +14,11 @@ use crate::result::ProbeResult;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-pages",
     about: "verifies the checksum of each page of a PostgreSQL table or index. The probe checks only the files that \
-            store tables and indexes, which have names like `16384` or `16384.1`. It can verify the pages only if the \
-            server has data checksums enabled, and was stopped for the backup.\n\
+            store tables and indexes, which have names like `16384` or `16384.1`. It can verify the pages only if \
+            both of these conditions are met:\n\
+            \n\
+            - The server has data checksums enabled.\n\
+            - The server was stopped for the backup.\n\
             \n\
             The probe also reads the system tables, which list all databases and tables. A `[[checksums]]` rule then \
             checks that the files of these databases and tables exist",

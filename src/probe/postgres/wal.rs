@@ -21,9 +21,12 @@ use crate::result::ProbeResult;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-wal",
-    about: "checks a segment, which is one file of PostgreSQL's write-ahead log (WAL). The probe reports how far the \
-            segment is valid. The file `backup_manifest` says which segments a restore needs. A `[[checksums]]` rule \
-            then checks that those segments exist and are valid",
+    about: "checks a segment, which is one file of PostgreSQL's write-ahead log (WAL). PostgreSQL reuses old segment \
+            files, so invalid data after the last record is normal. The probe therefore only reports where the valid \
+            records end.\n\
+            \n\
+            The file `backup_manifest` says which segments a restore needs. A `[[checksums]]` rule then checks that \
+            those segments exist and are valid",
     facts: &[
         ("start", "WAL position of the first byte of the segment, such as `0/3000000`"),
         ("valid-to", "WAL position at which the last valid record of the segment ends"),

@@ -21,12 +21,16 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "swarm-key",
-    about: "checks the key file of a Swarm node, `swarm-node.key`. On a manager, this file also holds the keys that \
-            encrypt the Raft log, in which the manager stores the state of the Swarm",
+    about: "checks the key file of a Swarm node, `swarm-node.key`. The file holds the private key of the node. A \
+            manager stores the state of the Swarm in an encrypted Raft log. On a manager, the file also holds the \
+            keys for that log",
     facts: &[
-        ("locked", "`yes` if an unlock key is needed, otherwise `no`"),
+        (
+            "locked",
+            "`yes` if the file can only be decrypted with the unlock key of the Swarm (autolock), otherwise `no`",
+        ),
         ("kek-version", "version of the unlock key; it increases each time the unlock key is rotated"),
-        ("cipher", "how the key of the Raft log is itself encrypted: `none`, `secretbox` or `fernet`"),
+        ("cipher", "the cipher that protects the Raft log's key in this file: `none`, `secretbox` or `fernet`"),
         ("rotation", "`pending` if the key of the Raft log was being replaced at the time of the backup"),
     ],
     ..ProbeKind::new(|input| check_whole(input, check))

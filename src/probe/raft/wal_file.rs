@@ -27,8 +27,9 @@ use crate::result::ProbeResult;
 /// The catalog entry.
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "raft-log",
-    about: "checks one write-ahead log (WAL) file of a Raft log, named `<sequence>-<index>.wal`. Its checksums must \
-            be correct, no log entries may be missing, and the file must end properly",
+    about: "checks one file of a Raft log, in which Docker Swarm and etcd record their changes. These files are named \
+            `<sequence>-<index>.wal`, where `wal` stands for write-ahead log. The checksums in the file must be \
+            correct, no log entries may be missing, and the file must end properly",
     facts: &[
         ("sequence", "sequence number of the file, from its name"),
         ("entries", "number of log entries"),

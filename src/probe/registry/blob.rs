@@ -30,9 +30,9 @@ pub(super) const KIND: ProbeKind = ProbeKind {
 
 pub(super) const OCI_KIND: ProbeKind = ProbeKind {
     name: "oci-blob",
-    about: "checks a blob in an OCI image layout, which is a directory of container images. The content must have the \
-            SHA-256 that the path of the blob contains. If the blob is the manifest of an image, all blobs that the \
-            manifest refers to must exist",
+    about: "checks a blob in an OCI image layout, which is a directory of container images. A blob is a file that is \
+            named after its SHA-256. The content must match that SHA-256. If the blob is the manifest of an image, \
+            all blobs that the manifest refers to must exist",
     start: |input| {
         let path = BlobPath::parse_in_layout(input.path).ok_or("path is not blobs/sha256/<64 digits>");
         let layout_path = String::from_utf8_lossy(input.path).into_owned();

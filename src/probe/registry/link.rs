@@ -18,12 +18,13 @@ const LINK_BYTES: usize = 71;
 
 pub(super) const KIND: ProbeKind = ProbeKind {
     name: "registry-link",
-    about: "checks a link file in the storage of a container registry. A link file assigns a blob to a repository, or \
-            a manifest to a tag. The probe checks the following:\n\
+    about: "checks a link file in the storage of a container registry. A link file contains the digest of a blob. The \
+            registry uses link files to record which blobs belong to a repository, and which manifest a tag stands \
+            for. The probe checks the following:\n\
             \n\
             - The file contains a digest and nothing else.\n\
             - The blob with that digest exists.\n\
-            - If the path of the file also includes a digest, it is the same digest.\n\
+            - If the path of the file also includes a digest, the two digests are equal.\n\
             - The directory of each tag contains a link to the manifest of that tag",
     ..ProbeKind::new(|input| Box::new(LinkProbe::new(input)))
 };

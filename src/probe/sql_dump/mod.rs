@@ -48,8 +48,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     settings: &[
         (
             "end-marker",
-            "`none` accepts a dump without an end marker, and also an empty file. Use it for programs that write no \
-             end marker, such as mydumper",
+            "`none` accepts a dump without an end marker, and also an empty file. Use this setting for programs that \
+             write no end marker, such as mydumper",
         ),
         (
             "database",
@@ -60,7 +60,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     facts: &[
         ("program", "the program that wrote the dump, such as `pg_dump`; missing if it is unknown"),
         ("server-version", "version of the database server; missing for SQLite"),
-        ("database", "name of the database, if the dump contains only one and states its name"),
+        (
+            "database",
+            "name of the database; missing if the dump contains several databases, or does not state the name",
+        ),
         ("tables", "number of tables that the dump creates"),
         ("rows", "number of rows in the `COPY` statements of a PostgreSQL dump"),
     ],

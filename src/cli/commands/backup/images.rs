@@ -34,8 +34,8 @@ pub(super) struct ImagesArgs {
     replica: Option<String>,
     /// Directory that contains docker/registry/v2
     ///
-    /// veritar reads the images from this directory. If you also give --volume, veritar still reads the images from
-    /// this directory, but stores them in the archive under the paths that they would have in the volume.
+    /// veritar reads the images from this directory. To restore them into a Docker volume later, also give --volume
+    /// NAME. The paths in the archive then begin with NAME/_data, as in a backup of that volume.
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "replica")]
     directory: Option<PathBuf>,
     /// PersistentVolumeClaim with the images of MSR 3
