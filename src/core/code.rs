@@ -148,7 +148,7 @@ codes! {
         "Run `veritar repair ARCHIVE --to FILE`. Keep the damaged archive and the PAR2 files until the new file has passed `veritar verify`.";
     SOURCE_NOT_REPAIRABLE = "source/not-repairable", Warning, Inconclusive,
         "PAR2 files cannot repair the archive",
-        "There are three possible causes. The PAR2 files may have too little recovery data for this much damage. They may be damaged themselves. Or they may have been created when the archive was already damaged.",
+        "The PAR2 files may have too little recovery data for this much damage, or they may be damaged themselves. They may also belong to an earlier backup, or have been created when the archive was already damaged.",
         "Get another copy of the archive or the PAR2 files. If there is none, salvage what is readable with `veritar repair ARCHIVE --to FILE`.";
     SOURCE_CHANGED = "source/changed", Error, Inconclusive,
         "directory is in use",
@@ -227,7 +227,7 @@ codes! {
     LIMIT_REACHED = "limit/reached", Error, Inconclusive,
         "a safety limit was reached",
         "veritar stopped reading at the limit, and checked nothing after that point. The limits protect against malicious archives, but a few legitimate archives exceed them too.",
-        "If you trust the archive, raise the limit with `--limit NAME=VALUE`. The finding's message gives the name of the limit.";
+        "If you trust the archive, use `--limit NAME=VALUE` to raise the limit that the finding's message names.";
     LIMIT_FINDINGS = "limit/findings", Info, Fail,
         "further findings with this code are not listed",
         "A damaged archive can cause the same finding a million times, so veritar lists only a limited number of findings for each code.",
@@ -258,7 +258,7 @@ codes! {
         "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_CORRUPT = "gzip/corrupt", Error, Fail,
         "gzip data is corrupt",
-        "Bytes changed after the archive was written. A decompressor cannot read beyond the reported offset. If all copies have the same damage, the storage may be faulty.",
+        "Bytes changed after the archive was written. The data after the damage cannot be decompressed in the normal way. If all copies have the same damage, the storage may be faulty.",
         "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     GZIP_CHECKSUM = "gzip/checksum", Error, Fail,
         "gzip CRC-32 mismatch",
@@ -292,7 +292,7 @@ codes! {
         "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_CORRUPT = "compressed/corrupt", Error, Fail,
         "compressed data is corrupt",
-        "Bytes changed after the archive was written. A decompressor cannot read beyond the reported offset. If all copies have the same damage, the storage may be faulty.",
+        "Bytes changed after the archive was written. The data after the damage cannot be decompressed in the normal way. If all copies have the same damage, the storage may be faulty.",
         "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
     COMPRESSED_CHECKSUM = "compressed/checksum", Error, Fail,
         "checksum mismatch in compressed data",
@@ -481,7 +481,7 @@ codes! {
         "Check the members with `veritar list`. If any are missing, get another copy.";
     TAR_ZEROS_AT_END = "tar/zeros-at-end", Error, Inconclusive,
         "many zeros after the end-of-archive marker",
-        "The last members may be lost. After a crash or on a full disk, a file can have its full size, but contain zeros in place of these members. tar programs take the zeros for the end of the archive. However, the zeros may also be harmless, because a raw copy of a tape or disk often ends in zeros.",
+        "The last members may be lost. After a crash or on a full disk, a file can have its full size, but contain zeros in place of these members. tar programs take the zeros for the end of the archive. However, the zeros may also be harmless, because a raw copy of a tape or disk can end in zeros.",
         "Check the members with `veritar list`. If any are missing, get another copy. If all members are there, verify the archive without the zeros: `head -c OFFSET FILE | veritar verify -`.";
     TAR_PARTIAL_BLOCK = "tar/partial-block", Warning, Fail,
         "data after the end-of-archive marker does not end at a 512-byte boundary",
@@ -545,11 +545,11 @@ codes! {
         "Check all volumes together with `veritar list FIRST --volumes NEXT…`.";
     TAR_LINK_WITH_SIZE = "tar/link-with-size", Error, Fail,
         "link, device or pipe with a size",
-        "A link, device or pipe has no content, so its size should be zero. Some programs expect content of the stated size after the header, and others do not. They therefore disagree on where the next member begins.",
+        "A link, device or pipe normally has no content, and a size of zero. Some programs expect content of the stated size after the header, and others do not. They therefore disagree on where the next member begins.",
         "Create the archive again with a different program.";
     TAR_DIRECTORY_WITH_SIZE = "tar/directory-with-size", Warning, Fail,
         "directory with a size",
-        "A directory has no content in a tar archive, so its size should be zero. Old programs store the size that the directory has on disk instead. When they read such a header, some programs expect content after it, and others do not.",
+        "A directory has no content in a tar archive, so its size is normally zero. Old programs store the size that the directory has on disk instead. When they read such a header, some programs expect content after it, and others do not.",
         "Check the members with `veritar list`. If the list looks wrong, create the archive again.";
     TAR_SLASH_FILE = "tar/slash-file", Warning, Fail,
         "regular file with a trailing slash in its name",
@@ -565,7 +565,7 @@ codes! {
         "Create the archive again with a different program.";
     TAR_PREFIX = "tar/prefix", Warning, Fail,
         "header has a path prefix, but is not marked as ustar",
-        "The ustar format can store the start of a long path in a separate field, the prefix. This header fills that field, although it is not a ustar header. Some programs use the prefix anyway and others ignore it, so the restored name depends on the program.",
+        "The ustar format can store the start of a long path in a separate field, the prefix. This header fills that field, although it is not marked as a standard ustar header. Some programs use the prefix anyway and others ignore it, so the restored name depends on the program.",
         "Create the archive again with a different program.";
     TAR_LONG_PATH = "tar/long-path", Error, Fail,
         "path is too long for most systems",
@@ -593,7 +593,7 @@ codes! {
         "No action is needed.";
     TAR_VENDOR_TYPE = "tar/vendor-type", Info, Fail,
         "vendor-specific member type (typeflag)",
-        "Only one vendor's tar program knows this type of member. Other programs skip the member, or extract its content as a regular file.",
+        "This type of member is a vendor's own extension of the tar format. Programs that do not know the type skip the member, or extract its content as a regular file.",
         "If you need this member, restore the archive on that vendor's system.";
     TAR_INCREMENTAL = "tar/incremental", Warning, Fail,
         "archive is part of an incremental backup",
@@ -614,14 +614,14 @@ codes! {
     SALVAGE_UNPROVED = "salvage/unproved", Error, Inconclusive,
         "archive was salvaged from a damaged one",
         "`veritar repair` wrote this archive from the data that it could recover from a damaged archive. The checksums of this archive are valid only because they were computed anew. Members may still be wrong or missing.",
-        "Read the `.members.txt` file next to the archive. It marks a member as proved if a checksum from the original archive confirms the member's content. Check all other members yourself, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
+        "Read the `.members.txt` file next to the archive. It marks a member as proved if a checksum or digest of the original data confirms the member's content. Check all other members yourself, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
     TAR_NO_MEMBERS = "tar/no-members", Error, Fail,
         "archive is empty",
         "The file is a valid tar archive, but contains only an end-of-archive marker. It restores nothing.",
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "The archive has members, but none of them contains data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. If no rules match the archive, this finding is normally an error, even with `--allow-unknown`. With `--rules none`, it is only a warning.",
+        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. If no rules match the archive, this finding is normally an error, even with `--allow-unknown`. With `--rules none`, it is only a warning.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
@@ -647,7 +647,7 @@ codes! {
         "Extract what you need, but do not rely on this archive as a backup.";
     CPIO_VARIANT = "cpio/variant", Info, Fail,
         "variant of cpio",
-        "The cpio format has several variants, and the finding's message says which one the archive uses. Most damage to a cpio archive goes unnoticed. No variant has a checksum for the headers. Only the variant `crc` has a checksum for the content, and that checksum is weak.",
+        "The cpio format has several variants, and the finding's message says which one the archive uses. In every variant, most changed bytes go unnoticed. No variant has a checksum for the headers. Only the variant `crc` has a checksum for the content, and that checksum is weak.",
         "Keep a digest of the archive, or compress it in a format that has a checksum, such as gzip.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
@@ -659,7 +659,7 @@ codes! {
         "Compare the file with another copy, or check that no members are missing.";
     CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
         "trailing data after a cpio archive",
-        "Less than 32 KiB of trailing data is usually harmless, because old programs fill up the last block of an archive with leftover bytes. Trailing data of 32 KiB or more may be another archive, which veritar has not checked. In that case, the finding is an error.",
+        "Less than 32 KiB of trailing data may be harmless, because old programs fill up the last block of an archive with leftover bytes. Trailing data of 32 KiB or more may be another archive, which veritar has not checked. In that case, the finding is an error.",
         "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
 
     // --- volumes ---
@@ -691,7 +691,7 @@ codes! {
         "Do not extract the archive with a program that follows links, especially as root. Find out who created the link, and run the backup again.";
     ENTRY_THROUGH_LINK = "entry/through-link", Warning, Fail,
         "member is written through a symbolic link",
-        "A directory in the member's path is a symbolic link. Some programs follow the link, some replace the link with a real directory, and some refuse to extract the member.",
+        "The member's path, or a directory in that path, is a symbolic link. Some programs follow the link, some replace the link with a real file or directory, and some refuse to extract the member.",
         "Check that the link points to the place where the file should be restored. After a restore, check that the link still exists.";
     ENTRY_LINK_OUTSIDE = "entry/link-outside", Warning, Fail,
         "symbolic link points out of the extraction directory",
@@ -761,7 +761,7 @@ codes! {
         "To choose the rule set yourself, use `--rules ID`.";
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
         "the rules of a second product find errors in the same members",
-        "The archive looks like a backup of two products, so it must pass the rules of both. This protects against a disguise. Suppose that someone adds a file to a bad backup, and that this file is typical of another product. If veritar applied only that other product's rules, the bad backup might pass.",
+        "The archive must pass the rules of every product that veritar recognises in it. This protects against a disguise. Suppose that someone adds a file to a bad backup, and that this file is typical of another product with less strict rules. If veritar applied only that other product's rules, the bad backup might pass.",
         "Review the errors that the second product's rules found. If the archive is a backup of only one product, choose that product's rule set with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
         "another directory in the archive is not a usable backup",
@@ -813,7 +813,7 @@ codes! {
         "Encrypt the archive. If other people had access to the file, treat the secrets in it as disclosed.";
     RULE_UNMATCHED = "rule/unmatched", Info, Fail,
         "optional rule matched nothing",
-        "No member matches this rule, so the rule checked nothing. This is not a failure, because the rule is optional.",
+        "The rule checked nothing, for example because no member matches it. This is not a failure, because the rule is optional.",
         "If you expected a member that matches the rule, find out why it is missing. If you did not, no action is needed.";
     RULE_CAPTURE_CONFLICT = "rule/capture-conflict", Error, Fail,
         "members disagree about a value that must be the same in all of them",
@@ -922,7 +922,7 @@ codes! {
         "Run the backup on a manager that joined earlier.";
     TEXT_NOT_TEXT = "text/not-text", Error, Fail,
         "text file contains binary data",
-        "Programs cannot read the file as text. Part of the file may have been overwritten with unrelated data, such as a disk block of another file. Or the file may have the wrong text encoding.",
+        "Programs cannot read the file as text. Part of the file may have been overwritten with unrelated data, such as a stray disk block or a piece of another file. Or the file may have the wrong text encoding.",
         "Inspect the bytes at the reported offset. If the file is damaged, take it from another backup. If its encoding is wrong, save the original file as UTF-8.";
     TEXT_EMPTY = "text/empty", Error, Fail,
         "text file is empty",
@@ -994,7 +994,7 @@ codes! {
         "Use another backup. Check the first bytes of the file to see what it is.";
     BBOLT_META_COPY = "bbolt/meta-copy", Warning, Fail,
         "one of two bbolt meta pages is damaged",
-        "A bbolt database starts with two meta pages, which describe its last two transactions. bbolt will use the intact meta page. If the damaged page described the last transaction, that transaction is lost.",
+        "A bbolt database starts with two meta pages, which say where its data is. bbolt will use the intact meta page. If the damaged page was the newer of the two, the last transaction is lost.",
         "Run the backup again if the original database still exists. Check whether the file was copied while a program was writing to it.";
     BBOLT_TREE = "bbolt/tree", Error, Fail,
         "bbolt database has damaged pages",
@@ -1038,7 +1038,7 @@ codes! {
         "For CORRUPT, use an earlier backup. For NOSPACE, compact and defragment etcd, run `etcdctl alarm disarm`, and take another snapshot.";
     ETCD_INCONSISTENT = "etcd/inconsistent", Error, Fail,
         "etcd snapshot is inconsistent",
-        "The data in the snapshot contradicts itself, so the database was damaged or changed. After a restore, etcd will fail to start or will lack data. The snapshot can have a correct digest despite this finding, if the database was already damaged when the snapshot was taken.",
+        "The database in this snapshot was damaged or changed, because etcd never writes a database like it. After a restore, etcd will fail to start or will lack data. The snapshot can have a correct digest despite this finding, if the database was already damaged when the digest was computed.",
         "Use another backup, or take another snapshot. Check the disk of the etcd server for errors.";
     CHECKSUM_MISMATCH = "checksum/mismatch", Error, Fail,
         "file does not match its checksum",
@@ -1087,7 +1087,7 @@ codes! {
     POSTGRES_UNDECIDED = "postgres/undecided", Error, Inconclusive,
         "PostgreSQL backup may be incomplete",
         "The files alone do not show whether PostgreSQL can start from this backup. The finding's message gives the reason. For example, a tablespace may be in a separate archive. Or the directory of a database may be absent. Without a manifest, veritar cannot tell whether that directory was lost, or whether the database was created or dropped during the backup.",
-        "If the backup consists of several archives, verify them together. To be certain, try to start PostgreSQL from a copy of the backup. Use `pg_basebackup` for future backups.";
+        "If the backup consists of several archives, verify them together. If the backup has no manifest, the only other test is to start PostgreSQL from a copy of the backup. Use `pg_basebackup` for future backups.";
     POSTGRES_PAGE = "postgres/damaged-page", Error, Fail,
         "pages of a table do not match their checksums",
         "PostgreSQL refuses to read these pages, so queries and dumps of the table will fail.",
@@ -1134,7 +1134,7 @@ codes! {
         "Get an intact copy, or run the dump again.";
     SQL_MESSAGE = "sql/program-message", Error, Fail,
         "SQL dump contains a message from a program",
-        "The dump contains text that is not SQL. Either the dump program reported a problem, or error output was mixed into the dump by `2>&1`, `ssh` or `docker exec --tty`. A restore will stop at that text, or skip the SQL statement that the text is in.",
+        "The dump contains the text of an error or a warning. Either the dump program reported a problem, or error output was mixed into the dump by `2>&1`, `ssh` or `docker exec --tty`. A restore will stop at that text, or skip the SQL statement that the text is in.",
         "Fix the problem that the text reports, and run the dump again. Keep standard error out of the dump. If the text consists only of warnings at the top of the file, you do not need a new dump. Copy the dump, and delete the warnings from the copy.";
     SQL_SYNTAX = "sql/syntax-error", Error, Fail,
         "SQL dump has a syntax error",
@@ -1190,7 +1190,7 @@ codes! {
         "Restore the database together with DATABASE-journal. In future, make backups with `sqlite3 DATABASE \".backup FILE\"`, which writes a single file.";
     SQLITE_NO_TABLE = "sqlite/missing-table", Error, Fail,
         "SQLite database lacks a table",
-        "The file is a valid database, but not the expected one. A common cause is a wrong path in the backup command, because sqlite3 creates an empty database if the path does not exist.",
+        "The file is a valid database, but not the expected one. One possible cause is a wrong path in the backup command, because sqlite3 creates an empty database if the path does not exist.",
         "Use an older backup, and check the database path in the backup command.";
     GIT_BUNDLE = "git/damaged-bundle", Error, Fail,
         "Git bundle is damaged",
@@ -1226,7 +1226,7 @@ codes! {
         "Build and push the image again, then run the backup again.";
     IMAGE_LAYER_REFUSED = "image/layer-refused", Error, Fail,
         "image layer is rejected by a container engine",
-        "The container engines dockerd and containerd have different requirements for an image layer. One of the two rejects this layer, so the image cannot be used with that engine. The finding's message gives the reason.",
+        "The container engines dockerd and containerd have different requirements for an image layer. Only one of the two accepts this layer, so the image cannot be used with the other engine. The finding's message gives the reason.",
         "Build and push the image again, then run the backup again.";
     IMAGE_NAME = "image/name", Error, Fail,
         "image name contains upper-case letters",
@@ -1348,11 +1348,11 @@ codes! {
         "If you trust the archive, raise the limit with `--limit certificates=N`.";
     CERTIFICATE_IRREGULAR = "certificate/irregular", Warning, Fail,
         "unexpected data in a certificate file",
-        "The file contains something besides certificates. Programs ignore the extra data, so the certificate still works. However, the extra data may show that the file was changed after it was written. The extra data may also be a private key, which is then exposed to anyone who can read the certificate file.",
+        "Programs ignore the unexpected data, and still read the certificate. However, this data may show that the file was changed after it was written. The data may also be a private key, which is then exposed to anyone who can read the certificate file.",
         "Compare the file with another copy. If the file contains a private key, treat the key as disclosed.";
     CERTIFICATE_NO_AUTHORITY = "certificate/no-authority", Error, Fail,
         "certificate is not a CA certificate",
-        "Only a CA certificate may be used to issue other certificates. This file should contain one, but contains the certificate of a server or user. After a restore, the product would issue certificates with it anyway, and clients would reject them.",
+        "Only a CA certificate may be used to issue other certificates. This file should contain one, but contains the certificate of a server or user. After a restore, clients will reject all certificates that the product issues with this certificate as its CA.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_KEY_MISMATCH = "certificate/key-mismatch", Error, Fail,
         "private key does not match the certificate",
@@ -1360,11 +1360,11 @@ codes! {
         "Find the matching key and certificate on the node, then run the backup again.";
     CERTIFICATE_NOT_ISSUED = "certificate/not-issued", Error, Fail,
         "certificate was not issued by the CA next to it",
-        "The backup contains a certificate and the CA that should have issued it, but that CA did not sign the certificate. Clients that trust the CA will reject the certificate, so parts of the restored system cannot connect to each other. Sometimes the CA has the right name, but the wrong key. The CA then belongs to another cluster, or its key was replaced.",
+        "The backup contains a certificate and the CA that should have issued it, but that CA did not sign the certificate, or was not allowed to issue it. Clients that trust the CA will reject the certificate, so parts of the restored system cannot connect to each other. Sometimes the CA has the right name, but the wrong key. The CA then belongs to another cluster, or its key was replaced.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_UNPAIRED = "certificate/unpaired", Warning, Fail,
         "private key or certificate without its counterpart",
-        "A service needs both the certificate and its private key, but the backup contains only one of them. If the key is missing, the certificate must be issued again after a restore. For a CA, a missing key may be intentional, because that key is sometimes stored elsewhere.",
+        "A service needs both the certificate and its private key, but this directory of the backup contains only one of them. If the key is missing, the certificate must be issued again after a restore. For a CA, a missing key may be intentional, because that key is sometimes stored elsewhere.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_NOT_COMPARED = "certificate/not-compared", Info, Fail,
         "key, certificate and CA could not be compared",
@@ -1479,7 +1479,7 @@ codes! {
         "Restore the backup manually in a test environment. `veritar audit` prints the steps.";
     REHEARSE_UNSAFE_MEMBER = "rehearse/unsafe-member", Error, Fail,
         "a dangerous member was not extracted",
-        "The member is a link or a special file, in a directory where the product never creates either. Extracting the member could change files outside the directory of the rehearsal.",
+        "Extracting the member could change files outside the directory of the rehearsal. For example, the member may be a link or a special file, in a directory where the product never creates either. The finding's message gives the reason.",
         "Find out who added the member to the original directory or to the archive. If the member is a link to a directory, back up the link's target instead.";
     REHEARSE_NOT_RESTORED = "rehearse/not-restored", Error, Fail,
         "the backup could not be restored",
