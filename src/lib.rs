@@ -1,9 +1,10 @@
 //! Verifies that a backup archive is intact, authentic and complete enough to restore from.
 //!
-//! The library has three entry points:
+//! The library has four entry points:
 //!
 //! - [`verify()`] reads an archive through all its layers and returns the [`Outcome`] with the verdict, findings and
 //!   digests.
+//! - [`extract()`] writes the members to a directory, which appears only if the archive is intact.
 //! - [`read_members()`] passes each member of an archive to a closure, with a reader for its content.
 //!   [`member_digests()`] hashes the members, and [`walk()`] passes all details to your own [`Sink`].
 //! - [`tar`] splits the bytes of a tar into headers and payload, without any input or output.
@@ -48,10 +49,11 @@ pub use veritar_rule::{
 pub use veritar_verify::document::RegistryBlobs;
 #[doc(inline)]
 pub use veritar_verify::{
-    Archive, BackupManifest, Comparison, ContentCounts, Damaged, Digests, Error, FolderChecksums, HashAlgorithms,
-    HashingPanicked, InvalidPattern, Layer, Member, MemberCounts, MemberDigest, Outcome, PathFilter, Progress,
-    ReadOptions, ReadOutcome, Record, SecretMember, Secrets, Settled, SeverityLocked, SeverityOverrides, Unsettled,
-    Verdict, VerifyOptions, member_digests, read_members, verify, verify_with_digests, walk,
+    Archive, BackupManifest, Comparison, ContentCounts, Damaged, Digests, Error, ExtractError, ExtractOptions,
+    Extraction, FolderChecksums, HashAlgorithms, HashingPanicked, InvalidPattern, Layer, Member, MemberCounts,
+    MemberDigest, Outcome, PathFilter, Progress, ReadOptions, ReadOutcome, Record, SecretMember, Secrets, Settled,
+    SeverityLocked, SeverityOverrides, Unsettled, Verdict, VerifyOptions, extract, member_digests, read_members,
+    verify, verify_with_digests, walk,
 };
 
 #[doc(inline)]

@@ -12,6 +12,7 @@
 //!   with one member.
 //! - [`pack()`] writes a directory as a tar, and [`join_volumes`] joins the files of a multi-volume archive into one
 //!   stream.
+//! - An [`Unpacker`] writes members into a [`Staging`] directory, which becomes the target once it is complete.
 //!
 //! # Example
 //!
@@ -61,6 +62,7 @@ mod cpio;
 mod detect;
 mod pack;
 pub mod tar;
+mod unpack;
 mod walk;
 
 pub use cpio::CpioVariant;
@@ -71,6 +73,10 @@ pub use detect::{
 pub use pack::{
     ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, FileChange, PackError, PackOptions, PackSummary,
     PathSelector, TarWriter, estimate_size, is_sqlite_file, pack, pack_all,
+};
+pub use unpack::{
+    INCOMPLETE_MARKER, MetadataPolicy, RefusalReason, RefusedMember, Staging, TargetError, UnpackError, UnpackOptions,
+    UnpackWarning, Unpacked, Unpacker, WarningCount, check_extracted_bytes,
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, Segment, Sink, SkipAllSink, Volume, VolumeLog, WalkOptions, WalkSummary,

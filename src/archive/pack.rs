@@ -47,6 +47,7 @@ pub use database::DatabaseLimits;
 pub use database::{DatabaseFile, DatabaseSnapshot, is_sqlite_file};
 pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate_size;
+pub(crate) use owners::OwnerIds;
 pub use tar_writer::TarWriter;
 
 /// Selects paths in an archive.

@@ -6,8 +6,8 @@ use super::args::Global;
 use super::args::audit::Audit;
 use super::args::inputs::Inputs;
 use super::commands::{
-    backup, cat, completions, config, diff, explain, find, job, list, man, prune, rehearse, repair, restore, rules,
-    schema, series, status, unlock_swarm, verify,
+    backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair, restore,
+    rules, schema, series, status, unlock_swarm, verify,
 };
 
 const EXAMPLES: &str = "\
@@ -55,6 +55,15 @@ pub(super) enum Command {
     List(list::List),
     /// Write one member, or the decrypted tar, to standard output
     Cat(cat::Cat),
+    /// Extract files, but only if the archive is intact
+    ///
+    /// veritar writes the files into a hidden directory while it checks the archive. The target appears only after
+    /// every checksum, and any recorded digest or signature, has been verified. After damage, a full disk or a signal,
+    /// nothing is left.
+    ///
+    /// Modes, times, links, holes, extended attributes and access control lists are restored. If you are root, owners
+    /// are restored too, by their numbers. A dump that is only compressed or encrypted is extracted as one file.
+    Extract(Box<extract::ExtractArgs>),
     /// Repair a damaged archive, or salvage its readable files
     ///
     /// veritar writes a new file, and never changes the damaged archive. It first tries to reconstruct the original
@@ -150,6 +159,7 @@ impl Command {
             Self::Cat(args) => {
                 Inputs::new(&[std::slice::from_ref(&args.archive), &args.volumes].concat(), &args.reading)
             }
+            Self::Extract(args) => args.inputs(),
             Self::Repair(args) => Inputs::new(std::slice::from_ref(&args.archive), &args.reading),
             Self::Diff(args) => Inputs::new(&[args.old.clone(), args.new.clone()], &args.reading),
             Self::Find(args) => Inputs::new(&args.archives, &args.reading),

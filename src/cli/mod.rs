@@ -32,8 +32,8 @@ use args::help::with_command_groups;
 use args::typing_errors;
 use command_line::{Args, Command};
 use commands::{
-    audit, backup, cat, completions, config, diff, explain, find, job, list, man, prune, rehearse, repair, restore,
-    rules, schema, series, status, unlock_swarm, verify,
+    audit, backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair,
+    restore, rules, schema, series, status, unlock_swarm, verify,
 };
 use terminal::exit::{CliError, Exit};
 use terminal::{core_dumps, output};
@@ -102,6 +102,7 @@ fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
         Command::Job(args) => job::run(&args),
         Command::List(args) => list::run(&args),
         Command::Cat(args) => cat::run(&args),
+        Command::Extract(args) => extract::run(&args),
         Command::Repair(args) => repair::run(&args),
         Command::Diff(args) => diff::run(&args),
         Command::Find(args) => find::run(&args),

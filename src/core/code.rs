@@ -1469,6 +1469,30 @@ codes! {
         "Find out now which version was running when the backup was taken.";
 
     // --- rehearsed restores ---
+    EXTRACT_NO_MATCH = "extract/no-match", Error, Fail,
+        "no member matches a path that you asked for",
+        "An extraction without that file could be mistaken for a complete one.",
+        "Run `veritar list ARCHIVE` to see the paths of all members. A path starts at the top of the archive, and a pattern such as `'*.pem'` matches in every directory.";
+    EXTRACT_REFUSED = "extract/refused", Error, Fail,
+        "a member cannot be extracted safely",
+        "Writing this member could change files outside the target directory, or destroy another member.",
+        "Add `--salvage` to leave this member out and extract all others.";
+    EXTRACT_LINK_NOT_SELECTED = "extract/link-not-selected", Error, Fail,
+        "the content of a hard link was not selected",
+        "An archive stores the content of a file only with its first name. veritar had already skipped that member, and it cannot read a pipe again.",
+        "Add the first name to the paths, or save the archive to a file and extract from there.";
+    EXTRACT_PRIVILEGES = "extract/privileges-skipped", Warning, Fail,
+        "devices, setuid bits or capabilities were left out",
+        "They would give other users of this machine more rights, so veritar restores them only on request. Programs such as sudo and ping do not work without them.",
+        "If you trust the archive and need them, extract it again as root with `--keep-privileges`.";
+    EXTRACT_METADATA = "extract/metadata", Warning, Fail,
+        "some metadata could not be restored",
+        "The content of the files is complete, but their owners, permissions, times or attributes differ from those in the archive.",
+        "If you need this metadata, extract the archive again as root, to a Linux file system such as ext4 or XFS.";
+    EXTRACT_LEFT_OUT = "extract/left-out", Warning, Fail,
+        "some members have no file of their own in the target directory",
+        "As with tar, a later member replaces an earlier one with the same path, and `--strip-components` drops members whose paths are too short. Sockets cannot be restored at all.",
+        "Run `veritar list ARCHIVE` to check whether you need these members.";
     REHEARSE_NOT_POSSIBLE = "rehearse/not-possible", Error, Inconclusive,
         "this machine cannot rehearse the restore",
         "The backup was verified, but it is still unknown whether it can be restored.",

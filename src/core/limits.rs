@@ -235,11 +235,15 @@ limits! {
     draft_bytes: "draft-bytes" = 256 * MIB;
     /// Maximum size of a rule file.
     rule_file_bytes: "rule-file-bytes" = MIB;
-    /// Maximum number of members that `veritar rehearse` extracts. The backup of a registry has about ten members for
-    /// each image.
+    /// Maximum number of members that `veritar extract` or `veritar rehearse` extracts. The backup of a registry has
+    /// about ten members for each image.
     extracted_members: "extracted-members" = 16 * MIB;
-    /// Maximum number of bytes that `veritar rehearse` extracts. With 0, the only limit is the free disk space.
+    /// Maximum number of bytes that `veritar extract` or `veritar rehearse` extracts. With 0, the only limit is the
+    /// free disk space.
     extracted_bytes: "extracted-bytes" = 0;
+    /// Maximum memory for what an extraction must remember until its end. Each file takes 32 bytes. Each directory and
+    /// symbolic link takes about 256 bytes plus twice the length of its path.
+    deferred_bytes: "deferred-bytes" = 2 * GIB;
     /// Maximum memory for deriving a key from a passphrase with Argon2. The OpenPGP library rPGP has the same limit.
     argon2_bytes: "argon2-bytes" = 2 * GIB;
 }

@@ -81,5 +81,6 @@ pub use prose::{TextOutput, TextWriter};
 pub use sarif::write_sarif;
 pub use schema::{diff_schema, receipt_schema, report_schema, rules_schema, schema_of};
 pub use summary::Summary;
+pub use terminal::{checks_made, missing_checksums, write_problems};
 pub use text::{DIMMED, GREEN, RED, YELLOW, explain_finding, styled_verdict, write_code, write_message, write_text};
 pub use workflow_commands::{escape_workflow_commands, listed_name};

@@ -166,6 +166,13 @@ impl Archive {
         Self::new(name, None, Input::Volumes(source, log))
     }
 
+    /// Returns a function that opens the same archive again, unless it is a stream.
+    pub(crate) fn reopener(&self) -> Option<impl Fn() -> Self + use<>> {
+        let location = self.location.clone().filter(ArchivePath::can_be_read_again)?;
+        let (records, lists) = (self.records.clone(), Arc::clone(&self.lists));
+        Some(move || Self::of(&location).sharing(&lists).compared_with(records.clone()))
+    }
+
     /// Returns the log of the volumes, if the archive consists of several.
     #[doc(hidden)]
     pub fn volumes(&self) -> Option<&VolumeLog> {

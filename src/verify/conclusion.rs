@@ -50,6 +50,8 @@ pub(crate) struct ReadArchive {
     pub(crate) records: Vec<Record>,
     /// The cache of directory listings, which all archives of this run share.
     pub(crate) directories: Arc<FolderChecksums>,
+    /// Whether the archive was read to extract it. Problems inside its members are then no errors.
+    pub(crate) is_for_extraction: bool,
 }
 
 impl ReadArchive {
@@ -169,6 +171,10 @@ impl ReadArchive {
             findings.append(&mut layer.findings);
         }
         findings.append(&mut self.read_outcome.findings);
+        if self.is_for_extraction {
+            findings.extend(crate::extract::relevant_rule_findings(rules));
+            return findings;
+        }
         findings.append(&mut rules.findings);
         let has_members = self.read_outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {

@@ -14,6 +14,7 @@
 //! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
 //! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
 //! | [`document`] | [`document::Receipt`] | Defines the JSON documents that veritar writes and reads again. |
+//! | `extract` | [`extract()`] | Extracts an archive, and publishes the files only if it is intact. |
 //! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives (feature `parity`). |
 //!
 //! # Example
@@ -59,6 +60,7 @@ mod digest;
 mod directory;
 pub mod document;
 mod error;
+mod extract;
 mod grading;
 mod member_content;
 mod members;
@@ -82,6 +84,7 @@ mod secret_members;
 mod settle;
 mod severity_overrides;
 mod sidecars;
+mod similar_paths;
 mod verification;
 mod verifier;
 
@@ -101,6 +104,9 @@ pub use digest::{
     HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
 };
 pub use error::{Damaged, Error};
+pub use extract::{ArchiveInput, ExtractError, ExtractOptions, Extraction, extract, extract_into, staging_for};
+#[cfg(feature = "parity")]
+pub use extract::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
 pub use member_content::{Member, read_members};
 pub use members::{MemberDigest, MemberDigester, member_digests};
 pub use nested::{OuterArchive, OuterArchives, share_protection};
@@ -122,6 +128,7 @@ pub use repair::{
 pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
+pub use similar_paths::SimilarPaths;
 pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the

@@ -299,6 +299,10 @@ impl Sink for MemberExtractor {
         ControlFlow::Continue(())
     }
 
+    fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.data(chunk)
+    }
+
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         if self.is_sending {
             for piece in zeros(bytes) {

@@ -432,6 +432,10 @@ struct FindingCollector<'a> {
 }
 
 impl Sink for FindingCollector<'_> {
+    fn tar_type(&mut self, tar_type: u8) {
+        self.sink.tar_type(tar_type);
+    }
+
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.progress.add_member(entry.path);
         self.sink.entry(entry)
@@ -443,6 +447,10 @@ impl Sink for FindingCollector<'_> {
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         self.sink.hole(bytes)
+    }
+
+    fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.sink.excess(chunk)
     }
 
     fn skip_hole(&mut self) -> bool {

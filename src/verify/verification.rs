@@ -208,13 +208,31 @@ pub(crate) fn read_opened(
     manifest: Option<&BackupManifest>,
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
+    let mut verifier = new_verifier(&reader, options, secrets);
+    if member_digests == MemberDigests::Keep {
+        verifier.list_members();
+    }
+    if let Some(manifest) = manifest {
+        verifier.add_manifest(manifest);
+    }
+
+    let (outcome, verified) = reader.walk(verifier)?.try_map(Verifier::finish)?.settle().into_parts();
+    Ok(ReadArchive { read_outcome: outcome, verified, ..ReadArchive::default() })
+}
+
+/// Creates the sink that checks the members of `reader`.
+pub(crate) fn new_verifier<'s>(
+    reader: &ArchiveReader,
+    options: &VerifyOptions,
+    secrets: &'s mut dyn SecretProvider,
+) -> Verifier<'s> {
     let read = &options.read;
     // Two limits are shared with any outer archive: the total work (the budget) and the memory for SQLite logs. The
     // reader knows how much of each is left for this archive.
     let mut limits = read.limits.with_budget(reader.limits().budget().clone());
     limits.sqlite_log_bytes = reader.limits().sqlite_log_bytes;
 
-    let (rules, selection) = rules_for(&reader, options);
+    let (rules, selection) = rules_for(reader, options);
     let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &limits);
     if let Some(now) = read.now {
         evaluator.set_clock(now);
@@ -227,15 +245,7 @@ pub(crate) fn read_opened(
     if reader.is_by_duplicity() {
         verifier.check_content_only_below(DUPLICITY_COMPLETE_FILES);
     }
-    if member_digests == MemberDigests::Keep {
-        verifier.list_members();
-    }
-    if let Some(manifest) = manifest {
-        verifier.add_manifest(manifest);
-    }
-
-    let (outcome, verified) = reader.walk(verifier)?.try_map(Verifier::finish)?.settle().into_parts();
-    Ok(ReadArchive { read_outcome: outcome, verified, ..ReadArchive::default() })
+    verifier
 }
 
 /// Chooses the rule sets for an archive.
@@ -265,12 +275,25 @@ pub fn verify_inside(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Outcome>, Error> {
+    read_inside(archive, inside, options, secrets, |innermost, secrets| {
+        read_with_sidecars(innermost, options, secrets, MemberDigests::Discard)
+    })
+}
+
+/// Like [`verify_inside`], but `read` reads the innermost archive.
+pub(crate) fn read_inside(
+    archive: Archive,
+    inside: &[Vec<u8>],
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+    read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<ReadArchive, Error>,
+) -> Result<Vec<Outcome>, Error> {
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
     // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
     // which leaves `None` for the inner archives.
     let mut location = archive.location.clone();
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
-    let mut innermost = innermost.map(|archive| read_with_sidecars(archive, options, secrets, MemberDigests::Discard));
+    let mut innermost = innermost.map(|archive| read(archive, secrets));
     // An error in an outer archive is returned first, because it also explains why the inner one ended early.
     let mut outer = outer.finish()?;
     if let Some(Ok(innermost)) = &mut innermost {

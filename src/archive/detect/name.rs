@@ -88,6 +88,11 @@ impl<'a> FileName<'a> {
         Self { promise, ..self }
     }
 
+    /// Returns the name of the decoded content: `shop.sql` for `shop.sql.gz.gpg`.
+    pub fn without_layers(self) -> &'a [u8] {
+        if self.has_layer_suffix() { without_layer_suffixes(self.name) } else { self.name }
+    }
+
     /// The content that the name leads a user to expect.
     pub fn promise(self) -> ExpectedContent {
         self.promise

@@ -28,14 +28,47 @@ impl OwnerNames {
     }
 }
 
-/// Parses lines of the form `name:password:id:…`. If an ID has several names, the first is used. Names that do not fit
+/// Maps user and group names to IDs. Like [`OwnerNames`], it queries no other name service.
+#[derive(Debug, Default)]
+pub(crate) struct OwnerIds {
+    users: HashMap<Vec<u8>, u32>,
+    groups: HashMap<Vec<u8>, u32>,
+}
+
+impl OwnerIds {
+    /// Reads the names of this system. The result is empty if the files cannot be read.
+    pub(crate) fn read() -> Self {
+        let read = |path: &str| {
+            let text = std::fs::read(path).unwrap_or_default();
+            // If a name occurs twice, the first line counts, so it is inserted last.
+            names_and_ids(&text).rev().map(|(name, id)| (name.to_vec(), id)).collect()
+        };
+        Self { users: read("/etc/passwd"), groups: read("/etc/group") }
+    }
+
+    pub(crate) fn user(&self, name: &[u8]) -> Option<u32> {
+        self.users.get(name).copied()
+    }
+
+    pub(crate) fn group(&self, name: &[u8]) -> Option<u32> {
+        self.groups.get(name).copied()
+    }
+}
+
+/// Parses lines of the form `name:password:id:…`.
+fn names_and_ids(text: &[u8]) -> impl DoubleEndedIterator<Item = (&[u8], u32)> {
+    text.split(|byte| *byte == b'\n').filter_map(|line| {
+        let mut fields = line.split(|byte| *byte == b':');
+        let (name, _password, id) = (fields.next()?, fields.next()?, fields.next()?);
+        Some((name, std::str::from_utf8(id).ok()?.parse().ok()?))
+    })
+}
+
+/// Returns the name of each ID. If an ID has several names, the first is used. Names that do not fit
 /// the ustar header are ignored.
 fn parse(text: &[u8]) -> HashMap<u32, Vec<u8>> {
     let mut names = HashMap::new();
-    for line in text.split(|byte| *byte == b'\n') {
-        let mut fields = line.split(|byte| *byte == b':');
-        let (Some(name), Some(_password), Some(id)) = (fields.next(), fields.next(), fields.next()) else { continue };
-        let Some(id) = std::str::from_utf8(id).ok().and_then(|id| id.parse().ok()) else { continue };
+    for (name, id) in names_and_ids(text) {
         if fits_ustar_field(name) {
             names.entry(id).or_insert_with(|| name.to_vec());
         }

@@ -1,5 +1,7 @@
 //! Extension headers: pax extended headers and GNU long names, whose values override those of the next member header.
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
 use veritar_core::Attribute;
 
 use super::anomaly::AnomalyKind;
@@ -143,6 +145,10 @@ pub(super) const SALVAGED_COMMENT: &str = "salvaged by veritar: ";
 /// Duplicate keywords are not searched for beyond this many records, because the search takes quadratic time.
 const MAX_COMPARED_KEYWORDS: usize = 256;
 
+/// The prefixes of the keywords for extended attributes.
+const PLAIN_ATTRIBUTE: &[u8] = b"SCHILY.xattr.";
+const BASE64_ATTRIBUTE: &[u8] = b"LIBARCHIVE.xattr.";
+
 const PAX_AND_GNU: &str = "a pax header and a GNU long name or link";
 
 impl Overrides {
@@ -215,6 +221,7 @@ impl Overrides {
 
     fn read_records(&mut self, payload: &[u8], is_global: bool, report: &mut dyn FnMut(usize, AnomalyKind)) {
         let mut keywords: Vec<&[u8]> = Vec::new();
+        let earlier_attributes = self.attributes.len();
         for (offset, record) in PaxRecords::new(payload) {
             let record = match record {
                 Ok(record) => record,
@@ -227,6 +234,27 @@ impl Overrides {
             }
             keywords.push(record.keyword);
             self.set(record.keyword, record.value, is_global, &mut |kind| report(offset, kind));
+        }
+        if self.attributes.len() > earlier_attributes {
+            self.decode_attributes(&keywords, earlier_attributes);
+        }
+    }
+
+    /// Decodes the attributes from index `first` on, if the header with these `keywords` has them only in Base64.
+    ///
+    /// libarchive writes each value in Base64. Newer versions add the plain value under another keyword.
+    fn decode_attributes(&mut self, keywords: &[&[u8]], first: usize) {
+        if keywords.iter().any(|keyword| keyword.starts_with(PLAIN_ATTRIBUTE)) {
+            return;
+        }
+        let attribute_keywords = keywords.iter().filter(|keyword| attribute_name(keyword).is_some());
+        for (keyword, attribute) in attribute_keywords.zip(self.attributes.iter_mut().skip(first)) {
+            let unpadded = attribute.value.split(|byte| *byte == b'=').next().unwrap_or_default();
+            if keyword.starts_with(BASE64_ATTRIBUTE)
+                && let Ok(decoded) = BASE64_STANDARD_NO_PAD.decode(unpadded)
+            {
+                attribute.value = decoded;
+            }
         }
     }
 
@@ -319,7 +347,7 @@ fn local_only_keyword(keyword: &[u8]) -> Option<&'static str> {
 /// Returns the name of the extended attribute or access control list that a pax keyword sets. The keywords of star,
 /// libarchive and Red Hat are known. For example, `SCHILY.xattr.user.note` sets `user.note`.
 fn attribute_name(keyword: &[u8]) -> Option<&[u8]> {
-    for prefix in [&b"SCHILY.xattr."[..], b"LIBARCHIVE.xattr."] {
+    for prefix in [PLAIN_ATTRIBUTE, BASE64_ATTRIBUTE] {
         if let Some(name) = keyword.strip_prefix(prefix) {
             return Some(name);
         }

@@ -32,7 +32,7 @@ const MAX_SIZED_DUMP_BYTES: usize = 256 << 10;
 struct ExpectedSize {
     /// The size of the member, which may be [`UNKNOWN_SIZE`].
     size: u64,
-    /// Content beyond this many bytes is skipped.
+    /// Bytes beyond this number go to [`Sink::excess`].
     max_bytes: Option<u64>,
 }
 
@@ -78,13 +78,15 @@ pub fn walk_file(source: &mut dyn Source, file: SingleFile, sink: &mut dyn Sink)
 
     let mut action = sink.entry(&entry);
     while action != MemberAction::Stop {
-        let read_bytes = source.position().saturating_sub(start);
-        if action == MemberAction::Skip || max_bytes.is_some_and(|max_bytes| read_bytes >= max_bytes) {
+        if action == MemberAction::Skip {
             source.skip(u64::MAX)?;
             break;
         }
+        let read_bytes = source.position().saturating_sub(start);
+        let is_excess = max_bytes.is_some_and(|max_bytes| read_bytes >= max_bytes);
         let Some(chunk) = source.take(4 * CHUNK_BYTES)? else { break };
-        if sink.data(&chunk).is_break() {
+        let flow = if is_excess { sink.excess(&chunk) } else { sink.data(&chunk) };
+        if flow.is_break() {
             action = MemberAction::Stop;
         }
     }

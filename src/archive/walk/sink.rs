@@ -45,6 +45,13 @@ pub trait Sink {
         false
     }
 
+    /// Receives bytes that follow the content of a single file, such as the unused space at the end of a database. They
+    /// need no check, but a copy of the file must have them.
+    #[doc(hidden)]
+    fn excess(&mut self, _chunk: &Chunk) -> ControlFlow<()> {
+        ControlFlow::Continue(())
+    }
+
     /// Called at the end of the member. `is_complete` is false if content is missing.
     fn end(&mut self, _is_complete: bool) -> ControlFlow<()> {
         ControlFlow::Continue(())

@@ -1,24 +1,26 @@
-//! Extracts members of an archive into a new directory, without trusting their names.
+//! Extracts the members that a rehearsal needs into its work directory.
 //!
-//! Only directories, regular files and hard links to those files are written, and only the owner can access them. Each
-//! path component is opened relative to its parent without following links, so nothing outside the directory can be
-//! reached. Any other member is an error, as is exceeding a limit. After an error, the directory is removed.
+//! Only directories, regular files and hard links to those files are written, and only the owner can access them. Any
+//! other member is an error, because products do not write them. After an error, the directory is removed.
 //!
 //! [`decode_archive`] writes the whole tar to one file instead, with the same limits on bytes and disk space.
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write};
 use std::ops::ControlFlow;
-use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
+use std::os::fd::AsFd;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, fstatvfs, linkat, mkdirat, openat, statat, unlinkat};
-use rustix::io::Errno;
-use veritar_archive::{MemberAction, Sink};
+use rustix::fs::fstatvfs;
+use veritar_archive::{
+    MemberAction, MetadataPolicy, Sink, UnpackError, UnpackOptions, Unpacker, check_extracted_bytes,
+};
 use veritar_core::code::Severity;
-use veritar_core::{Entry, EntryKind, Limits, SecretProvider, escaped_short, human_bytes, normalized, split_path};
+use veritar_core::{
+    Entry, EntryKind, Limits, SecretProvider, escaped_short, human_bytes, known_size, normalized, to_u64,
+};
 use veritar_io::Chunk;
 use veritar_verify::{Archive, ArchiveReader, Digests, Error, ReadOptions, walk};
 
@@ -26,12 +28,6 @@ use veritar_verify::{Archive, ArchiveReader, Digests, Error, ReadOptions, walk};
 const MAX_DEPTH: usize = 64;
 /// The amount of disk space that extraction leaves free for other programs.
 const RESERVED_BYTES: u64 = 256 << 20;
-/// Blocks of this size that contain only zeros are written as holes, because some files, such as the database of a
-/// Swarm, are mostly zeros.
-const BLOCK_BYTES: usize = 4096;
-static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
-
-const DIRECTORY_FLAGS: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
 /// The reason why an archive could not be extracted.
 #[derive(Debug, thiserror::Error)]
@@ -65,6 +61,15 @@ pub enum ExtractError {
     /// The archive could not be read.
     #[error(transparent)]
     Read(#[from] Error),
+}
+
+impl From<UnpackError> for ExtractError {
+    fn from(error: UnpackError) -> Self {
+        match error {
+            UnpackError::Limit(message) => Self::Limit(message),
+            UnpackError::Write { member, error } => Self::Write { member, error },
+        }
+    }
 }
 
 /// The result of a successful extraction.
@@ -101,16 +106,29 @@ pub fn extract_archive(
     DirBuilder::new().mode(0o700).create(target).map_err(target_error)?;
 
     let write = || {
-        let root = openat(CWD, target, DIRECTORY_FLAGS, Mode::empty()).map_err(|error| target_error(error.into()))?;
+        let root = File::open(target).map_err(target_error)?;
+        // Some files, such as the database of a Swarm, are mostly zeros.
+        let (limits, threads) = (&options.limits, options.threads);
+        let unpacking = UnpackOptions { limits, threads, metadata: MetadataPolicy::Private, makes_holes: true };
+        let unpacker = Unpacker::new(root.try_clone().map_err(target_error)?.into(), unpacking);
         // The error is stored outside the extractor, because `walk` does not return the extractor after a stop.
         let mut error = None;
-        let extractor = Extractor::new(root, select, &options.limits, stop, &mut error);
+        let extractor = Extractor {
+            unpacker,
+            root,
+            select,
+            stop,
+            free_space: FreeSpace::default(),
+            extracted: Extracted::default(),
+            error: &mut error,
+        };
+
         let (outcome, extractor) = walk(archive, extractor, options, secrets)?.settle().into_parts();
-        let extracted = extractor.map(|extractor| extractor.extracted);
+        let extracted = extractor.filter(|_| outcome.is_complete()).map(Extractor::finish);
         match (error, extracted) {
             (Some(error), _) => Err(error),
-            (None, Some(extracted)) if outcome.is_complete() => Ok(Extracted { archive: outcome.digests, ..extracted }),
-            _ => Err(ExtractError::Incomplete),
+            (None, Some(extracted)) => Ok(Extracted { archive: outcome.digests, ..extracted? }),
+            (None, None) => Err(ExtractError::Incomplete),
         }
     };
     let written = write();
@@ -168,7 +186,7 @@ impl DecodedTar<'_> {
         }
         let length = bytes.len() as u64;
         self.bytes = self.bytes.saturating_add(length);
-        check_total_bytes(self.bytes, self.limits)?;
+        check_extracted_bytes(self.bytes, self.limits)?;
         self.free_space.reserve(&self.file, DECODED_TAR, length)?;
         self.file.write_all(bytes).map_err(|error| failed(DECODED_TAR, error))
     }
@@ -186,16 +204,6 @@ impl Write for DecodedTar<'_> {
     fn flush(&mut self) -> io::Result<()> {
         self.file.flush()
     }
-}
-
-/// Fails if writing `total` bytes in all would exceed `--limit extracted-bytes`. A limit of 0 allows any size.
-fn check_total_bytes(total: u64, limits: &Limits) -> Result<(), ExtractError> {
-    let limit = limits.extracted_bytes;
-    if limit > 0 && total > limit {
-        let message = format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N");
-        return Err(ExtractError::Limit(message));
-    }
-    Ok(())
 }
 
 /// An estimate of the free disk space, which saves asking the file system before every write.
@@ -231,57 +239,20 @@ impl FreeSpace {
 
 /// The sink that writes the selected members below `root`.
 struct Extractor<'a, S> {
-    root: OwnedFd,
+    unpacker: Unpacker,
+    root: File,
     select: S,
-    limits: &'a Limits,
     stop: &'a AtomicBool,
-    /// The names and handles of the directories leading to the previous member. The next member usually shares them.
-    directories: Vec<(Vec<u8>, OwnedFd)>,
     free_space: FreeSpace,
-    /// The file that the content of the current member is written to.
-    file: Option<OpenFile>,
-    /// The number of selected members so far.
-    members: u64,
     extracted: Extracted,
     /// Receives the error that stopped the extraction.
     error: &'a mut Option<ExtractError>,
 }
 
-struct OpenFile {
-    /// The path of the member, for messages.
-    path: Vec<u8>,
-    file: File,
-    /// The length so far, including holes. The next data is written at this offset.
-    bytes: u64,
-}
-
-impl<'a, S: Select> Extractor<'a, S> {
-    fn new(
-        root: OwnedFd,
-        select: S,
-        limits: &'a Limits,
-        stop: &'a AtomicBool,
-        error: &'a mut Option<ExtractError>,
-    ) -> Self {
-        Self {
-            root,
-            select,
-            limits,
-            stop,
-            directories: Vec::new(),
-            free_space: FreeSpace::default(),
-            file: None,
-            members: 0,
-            extracted: Extracted::default(),
-            error,
-        }
-    }
-
+impl<S: Select> Extractor<'_, S> {
     /// Creates the directory, link or empty file for a member, and says whether its content is needed.
     fn begin(&mut self, entry: &Entry<'_>) -> Result<MemberAction, ExtractError> {
-        if self.stop.load(Ordering::Relaxed) {
-            return Err(ExtractError::Cancelled);
-        }
+        self.check_stop()?;
         // A file can hold several tars in a row. Tar programs extract only the first one, so the others are skipped.
         if entry.archive > 0 {
             return Ok(MemberAction::Skip);
@@ -290,143 +261,45 @@ impl<'a, S: Select> Extractor<'a, S> {
         let refused = |reason: &str| refused(entry.path, reason);
         let selected = (self.select)(&normalized(entry.path)).map_err(|reason| refused(&reason))?;
         let Some(path) = selected.filter(|path| !path.is_empty()) else { return Ok(MemberAction::Skip) };
-        check_path(entry, &path)?;
-        self.check_limits(entry)?;
-        // Only the stored bytes need disk space, because the holes of a sparse file are not written.
-        self.free_space.reserve(&self.root, entry.path, entry.stored_size)?;
-
-        match entry.kind {
-            EntryKind::Directory => {
-                self.directory(&path).map_err(|error| failed(entry.path, error))?;
-                return Ok(MemberAction::Skip);
-            }
-            EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => {}
-            EntryKind::Hardlink => {
-                self.link(entry, &path)?;
-                self.extracted.files += 1;
-                return Ok(MemberAction::Skip);
-            }
+        if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
+            return Err(refused(&format!("it is more than {MAX_DEPTH} directories deep")));
+        }
+        let original = match entry.kind {
+            EntryKind::Directory | EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => Vec::new(),
+            EntryKind::Hardlink => (self.select)(&normalized(entry.link))
+                .map_err(|reason| refused(&reason))?
+                .ok_or_else(|| refused("it is a hard link to a file that is not extracted"))?,
             EntryKind::Symlink => return Err(refused("it is a symbolic link")),
             _ => return Err(refused("it is a special file")),
-        }
+        };
 
-        let file = self.create(&path).map_err(|error| failed(entry.path, error))?;
-        self.extracted.files += 1;
-        self.file = Some(OpenFile { path: entry.path.to_vec(), file, bytes: 0 });
-        Ok(MemberAction::Read)
+        self.unpacker.add(entry, &path, &original)?;
+        // Only the stored bytes need disk space, because the holes of a sparse file are not written.
+        self.free_space.reserve(&self.root, entry.path, known_size(entry.stored_size).unwrap_or_default())?;
+        self.extracted.files += u64::from(entry.kind != EntryKind::Directory);
+        Ok(if entry.kind.is_file() { MemberAction::Read } else { MemberAction::Skip })
     }
 
-    /// Counts a member, and fails if it would exceed the limit on members or on bytes.
-    fn check_limits(&mut self, entry: &Entry<'_>) -> Result<(), ExtractError> {
-        self.members += 1;
-        if self.members > self.limits.extracted_members {
-            let limit = self.limits.extracted_members;
-            let message = format!("more than {limit} members to extract; raise --limit extracted-members=N");
-            return Err(ExtractError::Limit(message));
-        }
-
-        let member_bytes = entry.size.max(entry.stored_size);
-        check_total_bytes(self.extracted.bytes.saturating_add(member_bytes), self.limits)
-    }
-
-    /// Creates the directory `path` and any missing parents, and returns its handle.
-    fn directory(&mut self, path: &[u8]) -> Result<&OwnedFd, Errno> {
-        let mut depth = 0;
-        for name in path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()) {
-            let is_already_open = self.directories.get(depth).is_some_and(|(open, _)| open == name);
-            if !is_already_open {
-                self.directories.truncate(depth);
-                let above = self.directories.last().map_or(&self.root, |(_, directory)| directory);
-                match mkdirat(above, name, Mode::RWXU) {
-                    Ok(()) | Err(Errno::EXIST) => {}
-                    Err(error) => return Err(error),
-                }
-                let directory = openat(above, name, DIRECTORY_FLAGS, Mode::empty())?;
-                self.directories.push((name.to_vec(), directory));
-            }
-            depth += 1;
-        }
-        self.directories.truncate(depth);
-        Ok(self.directories.last().map_or(&self.root, |(_, directory)| directory))
-    }
-
-    /// Creates a file. A later copy replaces an earlier one, as with every tar program.
-    fn create(&mut self, path: &[u8]) -> Result<File, Errno> {
-        let (parent, name) = split_path(path);
-        let parent = self.directory(parent)?;
-        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let open = || openat(parent, name, flags, Mode::RUSR | Mode::WUSR).map(File::from);
-        match open() {
-            Err(Errno::EXIST) => {
-                unlinkat(parent, name, AtFlags::empty())?;
-                open()
-            }
-            created => created,
+    fn finish(self) -> Result<Extracted, ExtractError> {
+        match self.unpacker.finish()?.refused.first() {
+            Some(member) => Err(refused(&member.path, &member.reason.to_string())),
+            None => Ok(self.extracted),
         }
     }
 
-    /// Creates a hard link to a file that was extracted earlier.
-    fn link(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
-        let refused = |reason: &str| refused(entry.path, reason);
-        let original = (self.select)(&normalized(entry.link)).map_err(|reason| refused(&reason))?;
-        let Some(original) = original else { return Err(refused("it is a hard link to a file that is not extracted")) };
-        if original.split(|byte| *byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
-            return Err(refused("it is a hard link that leads out of the directory"));
-        }
-
-        match self.link_to_regular_file(&original, path) {
-            Ok(LinkOutcome::Linked) => Ok(()),
-            Ok(LinkOutcome::NotRegularFile) | Err(Errno::NOENT | Errno::INVAL) => {
-                Err(refused("it is a hard link to a file that was not extracted"))
-            }
-            Err(error) => Err(failed(entry.path, error)),
-        }
-    }
-
-    /// Makes `path` a hard link to `original`, provided that `original` is a regular file.
-    fn link_to_regular_file(&mut self, original: &[u8], path: &[u8]) -> Result<LinkOutcome, Errno> {
-        let (original_parent, original_name) = split_path(original);
-        // The descriptor is duplicated because the next call of `directory` may close it. Duplicating fails when the
-        // process has too many open files, which is what `MFILE` means.
-        let original_directory = self.directory(original_parent)?.try_clone().map_err(|_| Errno::MFILE)?;
-        let status = statat(&original_directory, original_name, AtFlags::SYMLINK_NOFOLLOW)?;
-        if FileType::from_raw_mode(status.st_mode) != FileType::RegularFile {
-            return Ok(LinkOutcome::NotRegularFile);
-        }
-        if original == path {
-            return Ok(LinkOutcome::Linked);
-        }
-
-        let (parent, name) = split_path(path);
-        let parent = self.directory(parent)?;
-        remove_file(parent, name)?;
-        linkat(&original_directory, original_name, parent, name, AtFlags::empty())?;
-        Ok(LinkOutcome::Linked)
+    fn check_stop(&self) -> Result<(), ExtractError> {
+        if self.stop.load(Ordering::Relaxed) { Err(ExtractError::Cancelled) } else { Ok(()) }
     }
 
     /// If `result` is an error, stores it and tells the walk to stop.
     fn stop_on_error(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
-        match result {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(error) => {
-                *self.error = Some(error);
-                ControlFlow::Break(())
-            }
-        }
+        *self.error = result.err();
+        if self.error.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
-}
-
-/// The result of an attempt to create a hard link in which no system call failed.
-enum LinkOutcome {
-    /// The path now refers to the original file.
-    Linked,
-    /// No link was created, because the original is not a regular file.
-    NotRegularFile,
 }
 
 impl<S: Select> Sink for Extractor<'_, S> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        self.file = None;
         self.begin(entry).unwrap_or_else(|error| {
             *self.error = Some(error);
             MemberAction::Stop
@@ -434,59 +307,20 @@ impl<S: Select> Sink for Extractor<'_, S> {
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        let Some(open) = &mut self.file else { return ControlFlow::Continue(()) };
-        let is_stopped = self.stop.load(Ordering::Relaxed);
-        let written = if is_stopped { Err(ExtractError::Cancelled) } else { open.write(&chunk.bytes) };
+        self.extracted.bytes = self.extracted.bytes.saturating_add(to_u64(chunk.bytes.len()));
+        let written = self.check_stop().and_then(|()| Ok(self.unpacker.write(&chunk.bytes)?));
         self.stop_on_error(written)
     }
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
-        if let Some(open) = &mut self.file {
-            open.bytes = open.bytes.saturating_add(bytes);
-        }
-        ControlFlow::Continue(())
+        self.extracted.bytes = self.extracted.bytes.saturating_add(bytes);
+        let written = self.unpacker.hole(bytes).map_err(ExtractError::from);
+        self.stop_on_error(written)
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        let Some(open) = self.file.take() else { return ControlFlow::Continue(()) };
-        if !is_complete {
-            return self.stop_on_error(Err(ExtractError::Incomplete));
-        }
-        self.extracted.bytes = self.extracted.bytes.saturating_add(open.bytes);
-        // Zeros were not written, so a file that ends with them is still too short.
-        let ended = open.file.set_len(open.bytes).map_err(|error| failed(&open.path, error));
-        self.stop_on_error(ended)
-    }
-}
-
-impl OpenFile {
-    fn write(&mut self, bytes: &[u8]) -> Result<(), ExtractError> {
-        for block in bytes.chunks(BLOCK_BYTES) {
-            if ZEROS.get(..block.len()) != Some(block) {
-                self.file.write_all_at(block, self.bytes).map_err(|error| failed(&self.path, error))?;
-            }
-            self.bytes = self.bytes.saturating_add(block.len() as u64);
-        }
-        Ok(())
-    }
-}
-
-/// Fails if `path`, to which `entry` would be extracted, leads out of the target or is too deep.
-fn check_path(entry: &Entry<'_>, path: &[u8]) -> Result<(), ExtractError> {
-    let components = || path.split(|byte| *byte == b'/');
-    if components().any(|name| matches!(name, b"" | b"." | b"..")) {
-        return Err(refused(entry.path, "its path leads out of the directory"));
-    }
-    if components().count() > MAX_DEPTH {
-        return Err(refused(entry.path, &format!("it is more than {MAX_DEPTH} directories deep")));
-    }
-    Ok(())
-}
-
-fn remove_file(parent: &OwnedFd, name: &[u8]) -> Result<(), Errno> {
-    match unlinkat(parent, name, AtFlags::empty()) {
-        Ok(()) | Err(Errno::NOENT) => Ok(()),
-        Err(error) => Err(error),
+        self.unpacker.end();
+        self.stop_on_error(if is_complete { Ok(()) } else { Err(ExtractError::Incomplete) })
     }
 }
 
@@ -494,17 +328,6 @@ fn refused(member: &[u8], reason: &str) -> ExtractError {
     ExtractError::Unsafe { member: escaped_short(member), reason: reason.to_owned() }
 }
 
-/// Converts an error of the system. Errors that the member's name has caused make the member unsafe.
 fn failed(member: &[u8], error: impl Into<io::Error>) -> ExtractError {
-    let error = error.into();
-    match error.raw_os_error() {
-        // The name was used before, for a file or a directory.
-        Some(libc::ENOTDIR | libc::EISDIR | libc::ELOOP | libc::EEXIST | libc::EPERM) => {
-            refused(member, "its path conflicts with that of another member")
-        }
-        Some(libc::ENAMETOOLONG | libc::EINVAL | libc::EILSEQ) => {
-            refused(member, "its name is invalid on this file system")
-        }
-        _ => ExtractError::Write { member: escaped_short(member), error },
-    }
+    ExtractError::Write { member: escaped_short(member), error: error.into() }
 }

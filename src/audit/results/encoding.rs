@@ -79,8 +79,9 @@ fn read_options(options: &ReadOptions) -> String {
 
 /// Encodes the limits under their `--limit` names, which are released and therefore stable.
 fn all_limits(limits: &Limits) -> String {
-    let fields: Vec<String> =
-        limits.values().map(|(name, value)| format!("{}: {value}", name.replace('-', "_"))).collect();
+    // This limit has no effect on a verification. Leaving it out keeps the results of earlier releases valid.
+    let relevant = limits.values().filter(|(name, _)| *name != "deferred-bytes");
+    let fields: Vec<String> = relevant.map(|(name, value)| format!("{}: {value}", name.replace('-', "_"))).collect();
     format!("Limits {{ {} }}", fields.join(", "))
 }
 

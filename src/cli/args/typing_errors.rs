@@ -10,10 +10,7 @@ use crate::cli::terminal::url_secrets::without_url_secrets;
 /// Names that other programs have for a command, and what to run instead.
 const COMMANDS: [(&[&str], &str); 5] = [
     (&["check", "test", "validate", "scan"], "to verify archives, run `veritar verify PATH`"),
-    (
-        &["extract", "unpack", "untar", "export"],
-        "for one file, run `veritar cat ARCHIVE MEMBER > FILE`\n       for a directory, run `veritar cat ARCHIVE | tar -x DIRECTORY`",
-    ),
+    (&["unpack", "untar", "export", "x"], "to extract files, run `veritar extract ARCHIVE --to DIRECTORY`"),
     (&["version"], "run `veritar --version`"),
     (&["ls", "show", "info"], "to list the members, run `veritar list ARCHIVE`"),
     (&["create", "save"], "to make a backup, run `veritar backup`"),

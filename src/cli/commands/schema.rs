@@ -5,7 +5,7 @@ use std::io::Write as _;
 use clap::{Args as ClapArgs, ValueEnum};
 use veritar_audit::audit_schema;
 use veritar_report::{diff_schema, receipt_schema, report_schema, rules_schema, schema_of, write_json_pretty};
-use veritar_verify::document::RepairReport;
+use veritar_verify::document::{ExtractionReport, RepairReport};
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -39,6 +39,8 @@ pub(crate) enum SchemaOf {
     Status,
     /// The report of `repair --format json`
     Repair,
+    /// The report of `extract --format json`
+    Extract,
 }
 
 pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
@@ -49,6 +51,7 @@ pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
         SchemaOf::Diff => diff_schema(),
         SchemaOf::Receipt => receipt_schema(),
         SchemaOf::Status => veritar_backup::Status::schema(),
+        SchemaOf::Extract => schema_of::<ExtractionReport>(),
         SchemaOf::Repair => schema_of::<RepairReport>(),
     };
     let mut out = output::buffered();

@@ -1,4 +1,4 @@
-//! Builds the `veritar cat` commands that messages suggest.
+//! Builds the `veritar cat` and `veritar extract` commands that messages suggest.
 
 use veritar_core::{escaped_message, shell_quoted};
 use veritar_io::ArchivePath;
@@ -9,7 +9,11 @@ use crate::cli::terminal::output;
 
 /// Returns `veritar cat` for `archive`, with the key files and the `--inside` options of `reading`.
 pub(crate) fn cat_command(archive: &ArchivePath, reading: &ReadArgs) -> String {
-    let mut command = format!("veritar cat {}", quoted(&archive.name()));
+    command("cat", archive, reading)
+}
+
+fn command(name: &str, archive: &ArchivePath, reading: &ReadArgs) -> String {
+    let mut command = format!("veritar {name} {}", quoted(&archive.name()));
     let keys = &reading.keys;
     for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
         command.extend(paths.iter().map(|path| format!(" {option} {}", quoted(&path.to_string_lossy()))));
@@ -18,7 +22,7 @@ pub(crate) fn cat_command(archive: &ArchivePath, reading: &ReadArgs) -> String {
     command
 }
 
-/// Formats the path of a member as the last argument of `veritar cat` or of `tar`. Both decode the escape sequences.
+/// Formats the path of a member as the last argument of `veritar cat` or `veritar extract`. Both decode the escape sequences.
 pub(crate) fn quoted_member(path: &[u8]) -> String {
     let separator = if path.starts_with(b"-") { "-- " } else { "" };
     format!("{separator}{}", shell_quoted(&listed_name(path)))
@@ -26,14 +30,14 @@ pub(crate) fn quoted_member(path: &[u8]) -> String {
 
 /// Tells the user how to extract the directory that is stored as `path`.
 pub(crate) fn print_extraction(archive: &ArchivePath, volumes: &[ArchivePath], reading: &ReadArgs, path: &[u8]) {
-    let mut command = cat_command(archive, reading);
+    let mut command = command("extract", archive, reading);
     if !volumes.is_empty() {
         command.push_str(" --volumes");
         command.extend(volumes.iter().map(|volume| format!(" {}", quoted(&volume.name()))));
     }
     let path = path.strip_suffix(b"/").filter(|path| !path.is_empty()).unwrap_or(path);
-    output::print_note("extract it with tar, and check the exit code of veritar too (`set -o pipefail`):");
-    output::print_message(&format!("  {command} | tar -x {}", quoted_member(path)));
+    output::print_note("to extract the directory, run:");
+    output::print_message(&format!("  {command} --to restored {}", quoted_member(path)));
 }
 
 fn quoted(word: &str) -> String {

@@ -1,7 +1,9 @@
 //! Writes verdicts in the formats that `--format` and `--report` name.
 
 pub(crate) mod report_file;
+pub(crate) mod rows;
 pub(crate) mod run_log;
+pub(crate) mod salvaged;
 pub(crate) mod spool;
 
 use std::ffi::OsString;

@@ -10,7 +10,7 @@ use signal_hook::flag;
 
 use super::exit::CliError;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Signals {
     /// The flag that the first signal sets.
     pub(crate) stop: Arc<AtomicBool>,

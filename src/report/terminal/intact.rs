@@ -35,7 +35,7 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Res
     };
     write_verdict(out, outcome, &result)?;
 
-    let mut rows = vec![Row::new("checked", &checked(outcome))];
+    let mut rows = vec![Row::new("checked", &checks_made(outcome))];
     let rule_sets = rule_sets(outcome);
     if !rule_sets.is_empty() {
         rows.push(Row::new("rules", &rule_sets));
@@ -95,7 +95,7 @@ pub(crate) fn unknown_result(outcome: &Outcome) -> String {
 pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     write_verdict(out, outcome, &unknown_result(outcome))?;
 
-    let rows = vec![Row::new("checked", &checked(outcome)), Row::new("not checked", &not_checked(outcome))];
+    let rows = vec![Row::new("checked", &checks_made(outcome)), Row::new("not checked", &not_checked(outcome))];
     // The rows get no further lines, because the caller adds two with the next step.
     write_rows(out, rows, 0)
 }
@@ -119,7 +119,7 @@ fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> i
 }
 
 /// Lists the checks that were made, the strongest evidence first.
-fn checked(outcome: &Outcome) -> Vec<String> {
+pub fn checks_made(outcome: &Outcome) -> Vec<String> {
     let mut checks = Vec::new();
     if outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD) {
         checks.push("signature".to_owned());
@@ -173,9 +173,7 @@ fn not_checked(outcome: &Outcome) -> Vec<String> {
     if rule_sets(outcome).is_empty() {
         gaps.push("whether files are missing".to_owned());
     }
-    if has_no_checksums(outcome) {
-        gaps.push("changed bytes (tar has no checksums)".to_owned());
-    }
+    gaps.extend(missing_checksums(outcome).map(str::to_owned));
     if let Some(counts) = outcome.content_counts().filter(|counts| counts.not_checked > 0) {
         gaps.push(format!("content of {}", counted(counts.not_checked, "file")));
     }
@@ -186,6 +184,11 @@ fn not_checked(outcome: &Outcome) -> Vec<String> {
         gaps.push(compared_with(&comparison.with, &outcome.source));
     }
     gaps
+}
+
+/// Names what cannot be checked if the archive is a tar that no checksum covers.
+pub fn missing_checksums(outcome: &Outcome) -> Option<&'static str> {
+    has_no_checksums(outcome).then_some("changed bytes (tar has no checksums)")
 }
 
 /// Describes the data that this kind of backup never contains.

@@ -10,8 +10,9 @@ use veritar_verify::{Outcome, Verdict};
 use crate::prose::TextWriter;
 use crate::text::lacks_only_rules;
 
+pub use intact::{checks_made, missing_checksums};
 pub(crate) use intact::{unknown_result, write_pass_line};
-pub(crate) use problems::write_problems;
+pub use problems::write_problems;
 
 /// Whether `out` gets the short reports.
 pub(crate) fn is_short(out: &dyn TextWriter, verbose: bool) -> bool {

@@ -24,7 +24,11 @@ const MAX_SHOWN: usize = 10;
 /// The most findings that are shown with the same code.
 const MAX_ALIKE: usize = 3;
 
-pub(crate) fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+/// Writes the errors of an archive that does not pass.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     // With `--fail-on warning`, the problems can be warnings.
     let severity = deciding_finding(outcome).map_or(Severity::Error, |finding| finding.severity);
     let cause = first_damage(outcome);

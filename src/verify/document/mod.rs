@@ -7,6 +7,7 @@
 mod archive;
 mod archive_origin;
 mod blobs;
+mod extraction;
 mod lineage;
 mod listing;
 mod receipt;
@@ -32,6 +33,7 @@ pub use archive::{
 };
 pub(crate) use blobs::digest_prefix;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
+pub use extraction::{ExtractionReport, ExtractionStatus, SalvageReport};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use listing::MemberLine;
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};

@@ -29,7 +29,7 @@ mod versions;
 use std::io::{self, BufWriter, Cursor, Read, Seek, Write};
 
 use bytes::Bytes;
-use veritar_core::{Finding, SecretProvider};
+use veritar_core::{Finding, SecretProvider, escaped};
 use veritar_envelope::Undone;
 use veritar_io::{ArchivePath, CHUNK_BYTES, MemorySource, Scratch, Source};
 
@@ -59,6 +59,8 @@ pub struct RepairRequest<'a> {
     pub expected: ExpectedMembers,
     /// The options for reading the archive.
     pub options: &'a ReadOptions,
+    /// Whether a new archive of salvaged members is compressed and encrypted like the damaged one.
+    pub keeps_layers: bool,
     /// Receives a message before each step that can take long.
     pub progress: &'a dyn Fn(&str),
 }
@@ -86,6 +88,8 @@ pub struct Repair<F> {
     pub notes: Vec<String>,
     /// The new file, or the reason why none was written.
     pub result: Repaired<F>,
+    /// The old file. It is empty if the archive has several volumes.
+    pub(crate) old_file: Bytes,
 }
 
 /// The new file that a repair wrote, or the reason why it wrote none.
@@ -147,6 +151,41 @@ pub struct NewArchive {
     pub undone: Vec<Undone>,
     /// Whether the new archive is encrypted. It is if the old one was.
     pub is_encrypted: bool,
+    /// Whether the content is a single file, such as a dump, and not an archive.
+    pub is_single_file: bool,
+}
+
+impl NewArchive {
+    /// Returns the members, without the gaps between them.
+    pub fn recovered_members(&self) -> impl Iterator<Item = &RecoveredMember> {
+        self.members.iter().filter_map(Recovered::member)
+    }
+
+    /// Returns the members before and after each gap. A gap is a place where members may have been lost.
+    pub fn gaps(&self) -> impl Iterator<Item = [Option<&RecoveredMember>; 2]> {
+        let gaps = self.members.iter().enumerate().filter(|(_, recovered)| **recovered == Recovered::Gap);
+        gaps.map(|(index, _)| {
+            let before = self.members[..index].last().and_then(Recovered::member);
+            let after = self.members.get(index + 1).and_then(Recovered::member);
+            [before, after]
+        })
+    }
+
+    /// Writes a line for each member: the condition of a file or the type of any other member, a tab, and its path.
+    ///
+    /// # Errors
+    /// Fails if `out` cannot be written.
+    pub fn write_member_list(&self, out: &mut dyn Write) -> io::Result<()> {
+        for recovered in &self.members {
+            let Some(member) = recovered.member() else {
+                writeln!(out, "gap")?;
+                continue;
+            };
+            let word = if member.kind.is_file() { member.condition.as_str() } else { member.kind.as_str() };
+            writeln!(out, "{word}\t{}", escaped(&member.path))?;
+        }
+        self.missing.iter().try_for_each(|path| writeln!(out, "missing\t{}", escaped(path)))
+    }
 }
 
 /// Why a repair could not be done.
@@ -182,7 +221,7 @@ pub fn repair<F: NewFile>(
         has_changed: false,
     };
     let result = if request.volumes.is_empty() { job.repair_file()? } else { job.repair_volumes()? };
-    Ok(Repair { damage: job.damage, notes: job.notes, result })
+    Ok(Repair { damage: job.damage, notes: job.notes, result, old_file: job.file })
 }
 
 /// Copies a file from a failing disk, with zeros for the sectors that cannot be read.

@@ -143,7 +143,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         assessment: SalvageAssessment,
         options: &ReadOptions,
     ) -> Result<Repaired<F>, RepairError> {
-        let layers = self.new_layers(&archive)?;
+        let layers = if self.request.keeps_layers { self.new_layers(&archive)? } else { Vec::new() };
         (self.request.progress)("writing the new archive");
         let mut file = BufWriter::with_capacity(WRITE_BUFFER_BYTES, (self.create)()?);
         let mut members = Vec::new();
@@ -165,7 +165,9 @@ impl<F: NewFile> RepairJob<'_, F> {
         // Writing can add gaps that the assessment does not know of, for members that a tar cannot represent.
         let certainty = if members.contains(&Recovered::Gap) { Certainty::Partial } else { assessment.certainty };
         let is_encrypted = layers.iter().any(|layer| matches!(layer, NewLayer::Encrypted { .. }));
-        let new = NewArchive { members, missing: assessment.missing, undone: archive.undone, is_encrypted };
+        let is_single_file = !assessment.has_members();
+        let new =
+            NewArchive { members, missing: assessment.missing, undone: archive.undone, is_encrypted, is_single_file };
         let file = file.into_inner().map_err(io::IntoInnerError::into_error)?;
         Ok(Repaired::Written { file, change: RepairChange::Members(new), certainty })
     }

@@ -1,6 +1,5 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
-mod similar_paths;
 mod terminal_guard;
 
 use std::io::{self, Read as _, Write};
@@ -12,7 +11,9 @@ use veritar_archive::{MemberAction, Sink, SkipAllSink};
 use veritar_core::{Charset, Entry, EntryKind, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::{ArchivePath, Chunk};
 use veritar_report::listed_name;
-use veritar_verify::{Archive, ArchiveReader, ExpectedMembers, ReadOptions, assess_members, write_salvaged_tar};
+use veritar_verify::{
+    Archive, ArchiveReader, ExpectedMembers, ReadOptions, SimilarPaths, assess_members, write_salvaged_tar,
+};
 
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
@@ -23,7 +24,6 @@ use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use similar_paths::SimilarPaths;
 use terminal_guard::{TerminalGuard, output_error};
 
 const EXAMPLES: &str = "\
@@ -31,11 +31,10 @@ Examples:
   # Show one file from a backup
   veritar cat backup.tar.gz app/app.yml
 
-  # Extract one directory; pipefail makes the pipeline fail if veritar fails
-  set -o pipefail; veritar cat backup.tar.gz | tar -x app/config
+  # Decrypt a backup, and save the tar
+  veritar cat backup.tar.gpg --passphrase-file passphrase > backup.tar
 
-  # Decrypt a backup and extract it with tar
-  veritar cat backup.tar.gpg --passphrase-file passphrase | tar -x
+To get files back, use `veritar extract`, which waits for the checksums.
 
 Exit codes: 1 if the archive is damaged, or if MEMBER is missing or is not a
 regular file. The other codes are those of `veritar verify`.";
@@ -96,8 +95,6 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     };
     let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
-    let summary = inspected.archive.as_ref().and_then(|archive| archive.outcome.summary.as_ref());
-    let is_tar = summary.is_some_and(|summary| summary.format.as_str() == "tar");
     let (exit, written) = inspected.conclude();
     let Some(writer) = written else { return Ok(exit) };
 
@@ -123,16 +120,25 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     };
     output::print_error(&problem);
     if writer.matches == 0 {
-        writer.similar.print();
+        print_similar(&writer.similar);
     }
-    // With `--inside`, `cat` cannot write the tar itself.
-    if let Some(directory) = writer.directory
-        && is_tar
-        && args.reading.inside.is_empty()
-    {
+    if let Some(directory) = writer.directory {
         print_extraction(&args.archive, &args.volumes, &args.reading, &directory);
     }
     Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
+}
+
+fn print_similar(similar: &SimilarPaths) {
+    if similar.is_empty() {
+        return;
+    }
+    output::print_note("these members have similar paths:");
+    for path in similar.best() {
+        output::print_message(&format!("  {}", listed_name(path)));
+    }
+    if similar.omitted() > 0 {
+        output::print_message(&format!("  and {} more", similar.omitted()));
+    }
 }
 
 /// Writes the whole tar without its compression and encryption or, with `--salvage`, a new tar of the readable members.
@@ -279,6 +285,10 @@ impl<W: Write> Sink for MemberWriter<W> {
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
         let written = self.out.write_all(&chunk.bytes);
         self.check(written)
+    }
+
+    fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.data(chunk)
     }
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {

@@ -1,11 +1,9 @@
 //! `veritar repair`: writes a new file from a damaged archive, verifies it, and reports what is different.
 
 mod json;
-mod member_list;
 mod partial_file;
 mod result;
 mod show;
-mod text;
 
 use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
@@ -116,13 +114,15 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
         records,
         expected: given_records::listings(&args.listing)?,
         options: &options,
+        keeps_layers: true,
         progress: &|step| args.show_step(step),
     };
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
 
     let partial_files = PartialFiles::removed_on_signal()?;
     check_destination(args, &partial_files).map_err(|error| args.write_error(&error))?;
-    let Repair { damage, notes, result } = match repair(&request, &mut secrets, &|| partial_files.create(&args.to)) {
+    let Repair { damage, notes, result, .. } = match repair(&request, &mut secrets, &|| partial_files.create(&args.to))
+    {
         Ok(repair) => repair,
         Err(RepairError::Read(error)) => return Err(error.into()),
         Err(RepairError::Write(error)) => return Err(args.write_error(&error)),
@@ -211,7 +211,7 @@ fn publish(
     if let RepairChange::Members(new) = change {
         let mut list = partial_files.create(&args.to)?;
         let mut out = io::BufWriter::new(&mut list);
-        member_list::write(&mut out, new)?;
+        new.write_member_list(&mut out)?;
         out.flush()?;
         drop(out);
         files.push((list, args.member_list()));

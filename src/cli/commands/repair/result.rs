@@ -3,9 +3,7 @@
 use veritar_core::{Finding, code, counted};
 use veritar_envelope::Undone;
 use veritar_verify::document::RepairStatus;
-use veritar_verify::{
-    BitEvidence, Certainty, NewArchive, Outcome, Recovered, RecoveredMember, RepairChange, UndoEvidence,
-};
+use veritar_verify::{BitEvidence, Certainty, NewArchive, Outcome, RepairChange, UndoEvidence};
 
 use super::RepairArgs;
 use crate::cli::read::inspect;
@@ -129,7 +127,7 @@ impl WrittenFile {
                 }
             }
             RepairChange::Members(new) => {
-                let members = counted(members(new).count(), "member");
+                let members = counted(new.recovered_members().count(), "member");
                 let key = if new.is_encrypted { ", which the same passphrase or key opens" } else { "" };
                 match self.certainty {
                     Certainty::Proved => format!("all members are proved, and are in a new archive{key}"),
@@ -141,20 +139,6 @@ impl WrittenFile {
             }
         }
     }
-}
-
-pub(super) fn members(new: &NewArchive) -> impl Iterator<Item = &RecoveredMember> {
-    new.members.iter().filter_map(Recovered::member)
-}
-
-/// Yields the members before and after each gap. A gap is a place where members may have been lost.
-pub(super) fn gaps(new: &NewArchive) -> impl Iterator<Item = [Option<&RecoveredMember>; 2]> {
-    let gaps = new.members.iter().enumerate().filter(|(_, recovered)| **recovered == Recovered::Gap);
-    gaps.map(|(index, _)| {
-        let before = new.members[..index].last().and_then(Recovered::member);
-        let after = new.members.get(index + 1).and_then(Recovered::member);
-        [before, after]
-    })
 }
 
 /// Whether the finding only says that no secret was given.

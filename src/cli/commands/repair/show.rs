@@ -4,15 +4,16 @@ use std::io;
 use std::path::Path;
 
 use anstyle::AnsiColor;
-use veritar_core::{Condition, Finding, code, counted, escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_core::{Condition, Finding, code, counted, escaped_message, escaped_path, shell_quoted};
 use veritar_envelope::{Format, Undone};
 use veritar_report::TextWriter;
 use veritar_verify::document::RepairStatus;
-use veritar_verify::{Certainty, NewArchive, Recovered, RecoveredMember};
+use veritar_verify::{Certainty, Recovered};
 
 use super::RepairArgs;
-use super::result::{Ending, Finished, WrittenFile, gaps, lacks_secret, members};
-use super::text::{RowContent, TextReport};
+use super::result::{Ending, Finished, WrittenFile, lacks_secret};
+use crate::cli::reports::rows::{RowContent, TextReport};
+use crate::cli::reports::salvaged::{add_members, described};
 
 const ALLOW_UNAUTHENTICATED: &str = "chunks that failed authentication were left out; --allow-unauthenticated keeps \
                                      their content, although anyone could have changed it";
@@ -38,12 +39,6 @@ pub(super) fn write(out: &mut dyn TextWriter, finished: &Finished<'_>) -> io::Re
         Ending::Written(written) => add_written(&mut text, finished, written),
     }
     text.write(out)
-}
-
-fn described(finding: &Finding) -> String {
-    let member = finding.location.entry.as_ref().map_or_else(String::new, |path| format!(" in {}", escaped(path)));
-    let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
-    format!("{}{member}{offset}: {}", finding.code.id, escaped_message(&finding.message))
 }
 
 /// Describes damage that has been repaired, so that the advice to remove it with `tail` no longer applies.
@@ -110,13 +105,13 @@ fn add_written(text: &mut TextReport, finished: &Finished<'_>, written: &Written
     text.rows("damage", main_damage(&finished.damage, written).map(described_without_advice).into_iter());
     if let Some(new) = written.new_archive() {
         text.rows("undone", new.undone.iter().map(Undone::description));
-        add_members(text, new, has_unlocated_damage(&finished.damage, new));
+        add_members(text, new, &finished.damage);
         text.add("list", RowContent::Path(escaped_path(&args.member_list()).to_string()));
 
         let uses_aead = written.outcome.layers.iter().flat_map(|layer| &layer.details).any(|(name, _)| *name == "aead");
         if uses_aead && new.members.iter().any(Recovered::is_loss) && !args.reading.allow_unauthenticated {
             text.row("note", ALLOW_UNAUTHENTICATED);
-        } else if new.is_encrypted && members(new).any(|member| member.condition != Condition::Proved) {
+        } else if new.is_encrypted && new.recovered_members().any(|member| member.condition != Condition::Proved) {
             let note = "unproved members are not authenticated, so anyone with write access could have changed them";
             text.row("note", note);
         }
@@ -171,76 +166,16 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
         }
     }
 
-    let extract_with = |program: &str| {
-        RowContent::Command(vec!["mkdir restored &&".to_owned(), format!("veritar cat {file} |"), program.to_owned()])
-    };
+    // A salvaged archive carries a mark, which keeps an ordinary extraction from publishing it.
+    let salvage = if written.is_marked { " --salvage" } else { "" };
     let advice = match layers.last().map(|layer| layer.format) {
-        Some("tar") => return extract_with("tar -x -C restored"),
-        Some("cpio") => return extract_with("cpio -id -D restored"),
-        Some("file") => format!("`veritar cat {file} > FILE` writes its content"),
+        Some("tar" | "cpio" | "file") => {
+            return RowContent::Command(format!("veritar extract {file} --to restored{salvage}"));
+        }
         _ if errors.iter().any(lacks_secret) => {
             format!("`veritar verify {file}` with the passphrase or key shows what it contains")
         }
         _ => "open it with the programs for its compression and encryption".to_owned(),
     };
     RowContent::Prose(advice)
-}
-
-/// Whether a checksum of the compressed data failed, and nothing shows which member is affected.
-fn has_unlocated_damage(damage: &[Finding], new: &NewArchive) -> bool {
-    let is_mismatch = |finding: &Finding| [&code::GZIP_CHECKSUM, &code::COMPRESSED_CHECKSUM].contains(&finding.code);
-    let is_located = members(new).any(|member| matches!(member.condition, Condition::Damaged | Condition::Suspect));
-    damage.iter().any(is_mismatch) && new.undone.is_empty() && !is_located
-}
-
-fn add_members(text: &mut TextReport, new: &NewArchive, has_unlocated_damage: bool) {
-    let unproved = if has_unlocated_damage {
-        "the checksum failed, so at least one is almost certainly wrong; veritar cannot tell which"
-    } else {
-        "full length and no sign of damage, but no checksum confirms the content"
-    };
-    let files = |wanted: Condition| members(new).filter(move |file| file.kind.is_file() && file.condition == wanted);
-    let rows = [
-        (Condition::Proved, "confirmed by a checksum, or empty"),
-        (Condition::Unproved, unproved),
-        (Condition::Damaged, "bytes are lost or wrong"),
-        (Condition::Suspect, "probably wrong, because the content depends on damaged bytes or is next to them"),
-    ];
-    for (condition, meaning) in rows {
-        let number = files(condition).count();
-        if number > 0 {
-            text.row(condition.as_str(), format_args!("{}: {meaning}", counted(number, "file")));
-        }
-        if matches!(condition, Condition::Damaged | Condition::Suspect) {
-            text.paths("", files(condition).map(name_and_loss));
-        }
-    }
-
-    let others = members(new).filter(|member| !member.kind.is_file()).count();
-    if others > 0 {
-        text.row("other", format_args!("{} without content, such as directories and links", counted(others, "member")));
-    }
-
-    let renamed: Vec<_> = members(new).filter(|member| member.original_path.is_some()).collect();
-    if !renamed.is_empty() {
-        text.row("renamed", format_args!("{}: a better copy has the original name", counted(renamed.len(), "member")));
-        text.paths("", renamed.iter().map(|member| escaped(&member.path).to_string()));
-    }
-    text.paths("missing", new.missing.iter().map(|path| escaped(path).to_string()));
-    text.rows("gaps", gaps(new).map(describe_gap));
-}
-
-fn name_and_loss(member: &RecoveredMember) -> String {
-    match member.lost_bytes {
-        0 => escaped(&member.path).to_string(),
-        bytes => format!("{} ({bytes} bytes shorter)", escaped(&member.path)),
-    }
-}
-
-fn describe_gap(neighbours: [Option<&RecoveredMember>; 2]) -> String {
-    match neighbours.map(|member| member.map(|member| escaped(&member.path))) {
-        [Some(last), Some(next)] => format!("members may be missing between {last} and {next}"),
-        [Some(last), None] => format!("members may be missing at the end, after {last}"),
-        [None, _] => "members may be missing at the start".to_owned(),
-    }
 }

@@ -79,6 +79,7 @@ fn check(case: &Case) -> Result<&'static str, String> {
     let path = directory.path().join("archive");
     std::fs::write(&path, &case.file).unwrap();
     let request = RepairRequest {
+        keeps_layers: true,
         archive: &ArchivePath::File(path),
         volumes: &[],
         records: Vec::new(),

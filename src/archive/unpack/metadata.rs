@@ -1,0 +1,327 @@
+//! Decides which metadata of a member is restored, and sets it on a file.
+
+use std::cell::OnceCell;
+use std::os::fd::{AsRawFd as _, BorrowedFd};
+
+use rustix::fs::{AtFlags, Gid, Mode, Stat, Timespec, Timestamps, UTIME_OMIT, Uid, XattrFlags};
+use rustix::io::{Errno, Result};
+use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
+
+use super::acl;
+use super::problems::{MemberName, Problems, UnpackWarning};
+use crate::pack::OwnerIds;
+
+const SETUID: u32 = 0o4000;
+const SETGID: u32 = 0o2000;
+const GROUP_BITS: u32 = 0o070;
+const MODE_BITS: u32 = 0o7777;
+
+const CAPABILITIES: &[u8] = b"security.capability";
+const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
+const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
+
+/// The memory that is charged for an attribute, in addition to its name and value.
+const ATTRIBUTE_BYTES: usize = 80;
+
+/// Says which metadata is restored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MetadataPolicy {
+    /// Nothing is restored. Only the user can access the files.
+    Private,
+    /// Everything is restored, except devices, setuid and setgid bits of files, and capabilities.
+    Unprivileged,
+    /// Everything is restored.
+    Privileged,
+}
+
+/// The metadata to set on one file.
+#[derive(Debug, Clone)]
+pub(super) struct Metadata {
+    pub(super) member: MemberName,
+    /// It is `None` with [`MetadataPolicy::Private`].
+    values: Option<Values>,
+}
+
+#[derive(Debug, Clone)]
+struct Values {
+    kind: EntryKind,
+    mode: u32,
+    uid: u64,
+    gid: u64,
+    /// Whether this process is root, which may change owners.
+    sets_owner: bool,
+    mtime: Timestamp,
+    /// The extended attributes under the names that Linux uses.
+    attributes: Vec<Attribute>,
+    access_acl: Option<Vec<u8>>,
+    default_acl: Option<Vec<u8>>,
+}
+
+/// Derives the [`Metadata`] of members.
+pub(super) struct MetadataReader {
+    policy: MetadataPolicy,
+    user: Uid,
+    /// The users and groups of this system. They are only read if an access control list needs them.
+    ids: OnceCell<OwnerIds>,
+}
+
+impl MetadataReader {
+    pub(super) fn new(policy: MetadataPolicy) -> Self {
+        Self { policy, user: rustix::process::geteuid(), ids: OnceCell::new() }
+    }
+
+    /// Returns the mode for a directory that has no member of its own. The umask applies to it.
+    pub(super) fn implied_directory_mode(&self) -> Mode {
+        if self.policy == MetadataPolicy::Private { Mode::RWXU } else { Mode::RWXU | Mode::RWXG | Mode::RWXO }
+    }
+
+    /// Says why no file is created for `entry`, if that is so.
+    pub(super) fn reason_to_skip(&self, entry: &Entry<'_>) -> Option<UnpackWarning> {
+        match entry.kind {
+            EntryKind::Other => Some(UnpackWarning::UnknownType),
+            EntryKind::Character | EntryKind::Block if self.policy != MetadataPolicy::Privileged => {
+                Some(UnpackWarning::DeviceSkipped)
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn read(&self, entry: &Entry<'_>, member: &MemberName, problems: &Problems) -> Metadata {
+        let warn = |warning| problems.warn(warning, member);
+        let values = (self.policy != MetadataPolicy::Private).then(|| self.values(entry, &warn));
+        Metadata { member: member.clone(), values }
+    }
+
+    fn values(&self, entry: &Entry<'_>, warn: &dyn Fn(UnpackWarning)) -> Values {
+        let mut values = Values {
+            kind: entry.kind,
+            mode: entry.mode & MODE_BITS,
+            uid: entry.uid,
+            gid: entry.gid,
+            sets_owner: self.user.is_root(),
+            mtime: entry.mtime,
+            attributes: Vec::new(),
+            access_acl: None,
+            default_acl: None,
+        };
+        if !values.sets_owner && entry.uid != u64::from(self.user.as_raw()) {
+            warn(UnpackWarning::OwnerNeedsRoot);
+        }
+        if values.set_id_bits() != 0 && self.policy != MetadataPolicy::Privileged {
+            values.mode &= !values.set_id_bits();
+            warn(UnpackWarning::SetIdSkipped);
+        }
+
+        for attribute in entry.attributes {
+            self.add_attribute(&mut values, attribute, entry.mode, warn);
+        }
+        let has_capabilities = values.attributes.iter().any(|attribute| attribute.name == CAPABILITIES);
+        if has_capabilities && self.policy != MetadataPolicy::Privileged {
+            values.attributes.retain(|attribute| attribute.name != CAPABILITIES);
+            warn(UnpackWarning::CapabilitiesSkipped);
+        }
+        values
+    }
+
+    fn add_attribute(&self, values: &mut Values, attribute: &Attribute, mode: u32, warn: &dyn Fn(UnpackWarning)) {
+        let Attribute { name, value } = attribute;
+        let acl_from_text = || {
+            let binary = acl::to_binary(value, mode, self.ids.get_or_init(OwnerIds::read));
+            if binary.is_none() {
+                warn(UnpackWarning::AclUnusable);
+            }
+            binary
+        };
+        match &**name {
+            b"SCHILY.acl.access" | b"SCHILY.acl.default" if value.is_empty() => {}
+            b"SCHILY.acl.access" => {
+                // With a list, the group bits of the mode are its mask, which may allow more than the owning group has.
+                // Setting the list restores these bits. If that fails, the group must not gain access.
+                values.mode &= !GROUP_BITS | (acl::owning_group_permissions(value) << 3);
+                values.access_acl = acl_from_text().or(values.access_acl.take());
+            }
+            b"SCHILY.acl.default" => values.default_acl = acl_from_text().or(values.default_acl.take()),
+            b"SCHILY.acl.ace" => warn(UnpackWarning::AclUnusable),
+            // `tar --xattrs` also stores lists in their binary form.
+            ACCESS_ACL => values.access_acl = Some(value.clone()),
+            DEFAULT_ACL => values.default_acl = Some(value.clone()),
+            b"RHT.security.selinux" => values.set_attribute(b"security.selinux".to_vec(), [value, &b"\0"[..]].concat()),
+            _ => values.set_attribute(percent_decoded(name), value.clone()),
+        }
+    }
+}
+
+/// Decodes the name of an attribute. A pax keyword cannot contain `=`, so programs write it as `%3D`.
+fn percent_decoded(name: &[u8]) -> Vec<u8> {
+    let mut decoded = Vec::with_capacity(name.len());
+    let mut rest = name;
+    while let Some((&byte, after)) = rest.split_first() {
+        let escaped: Option<[u8; 1]> = after.get(..2).filter(|_| byte == b'%').and_then(from_hex);
+        decoded.push(escaped.map_or(byte, |[byte]| byte));
+        rest = if escaped.is_some() { &after[2..] } else { after };
+    }
+    decoded
+}
+
+impl Values {
+    /// Returns the bits of the mode that grant privileges. On a directory, they only affect the group of new files.
+    fn set_id_bits(&self) -> u32 {
+        if self.kind == EntryKind::Directory { 0 } else { self.mode & (SETUID | SETGID) }
+    }
+
+    /// Adds an attribute. bsdtar writes each one twice, first in Base64 and then unencoded, so the last value is kept.
+    fn set_attribute(&mut self, name: Vec<u8>, value: Vec<u8>) {
+        self.attributes.pop_if(|last| last.name == name);
+        self.attributes.push(Attribute { name, value });
+    }
+}
+
+/// A file whose metadata can be set.
+#[derive(Clone, Copy)]
+pub(super) enum FileHandle<'a> {
+    Open(BorrowedFd<'a>),
+    /// A file that cannot or must not be opened, such as a symbolic link or a device, with its directory.
+    Named(BorrowedFd<'a>, &'a [u8]),
+}
+
+impl Metadata {
+    pub(super) fn private(member: MemberName) -> Self {
+        Self { member, values: None }
+    }
+
+    pub(super) fn held_bytes(&self) -> usize {
+        let Some(values) = &self.values else { return self.member.path.len() };
+        let attributes = values.attributes.iter().map(|item| ATTRIBUTE_BYTES + item.name.len() + item.value.len());
+        let lists = [&values.access_acl, &values.default_acl].into_iter().flatten().map(Vec::len);
+        attributes.chain(lists).sum::<usize>() + self.member.path.len()
+    }
+
+    /// Returns the mode with which a file is created. Usually this is its final mode, which saves a system call.
+    pub(super) fn initial_mode(&self) -> Mode {
+        match &self.values {
+            // Setting an attribute needs write permission.
+            Some(values) if values.attributes.is_empty() => Mode::from_raw_mode(values.mode & 0o777),
+            _ => Mode::RUSR | Mode::WUSR,
+        }
+    }
+
+    /// Returns a copy that lets the owner of a directory change its content.
+    pub(super) fn writable(&self) -> Self {
+        let values = self.values.clone().map(|values| Values { mode: values.mode | 0o700, access_acl: None, ..values });
+        Self { member: self.member.clone(), values }
+    }
+
+    /// Sets the metadata on `file`. What the file system or the user's rights do not allow becomes a warning.
+    ///
+    /// The order matters. Changing the owner clears setuid bits and capabilities, and changing the mode changes the
+    /// access control list.
+    pub(super) fn apply(&self, file: FileHandle<'_>, problems: &Problems) -> Result<()> {
+        let Some(values) = &self.values else { return Ok(()) };
+        let tolerate = |result: Result<()>, warning: fn(i32) -> UnpackWarning| match result {
+            Ok(()) => Ok(()),
+            Err(error @ (Errno::IO | Errno::DQUOT | Errno::ROFS)) => Err(error),
+            Err(Errno::NOSPC) if file.is_disk_full() => Err(Errno::NOSPC),
+            Err(error) => {
+                problems.warn(warning(error.raw_os_error()), &self.member);
+                Ok(())
+            }
+        };
+
+        let mut status = file.status()?;
+        let has_owner = (u64::from(status.st_uid), u64::from(status.st_gid)) == (values.uid, values.gid);
+        if values.sets_owner && !has_owner {
+            tolerate(file.set_owner(values.uid, values.gid), UnpackWarning::OwnerFailed)?;
+            status = file.status()?;
+        }
+
+        // After one attribute has failed, the others are still tried.
+        let results = values.attributes.iter().map(|attribute| file.set_attribute(&attribute.name, &attribute.value));
+        let errors: Vec<Errno> = results.filter_map(Result::err).collect();
+        tolerate(errors.first().map_or(Ok(()), |error| Err(*error)), UnpackWarning::AttributeFailed)?;
+
+        if values.kind != EntryKind::Symlink {
+            let mode = self.allowed_mode(values, &status, problems);
+            if status.st_mode & MODE_BITS != mode {
+                tolerate(file.set_mode(mode), UnpackWarning::ModeFailed)?;
+            }
+            for (name, list) in [(ACCESS_ACL, &values.access_acl), (DEFAULT_ACL, &values.default_acl)] {
+                if let Some(list) = list {
+                    tolerate(file.set_attribute(name, list), UnpackWarning::AclFailed)?;
+                }
+            }
+        }
+        tolerate(file.set_time(values.mtime), UnpackWarning::TimeFailed)
+    }
+
+    /// Returns the mode without setuid or setgid bits that would grant the rights of the wrong user or group.
+    fn allowed_mode(&self, values: &Values, status: &Stat, problems: &Problems) -> u32 {
+        let mut wrong_bits = 0;
+        if u64::from(status.st_uid) != values.uid {
+            wrong_bits |= SETUID;
+        }
+        if u64::from(status.st_gid) != values.gid {
+            wrong_bits |= SETGID;
+        }
+        let removed_bits = values.set_id_bits() & wrong_bits;
+        if removed_bits != 0 {
+            problems.warn(UnpackWarning::SetIdWithoutOwner, &self.member);
+        }
+        values.mode & !removed_bits
+    }
+}
+
+impl FileHandle<'_> {
+    fn status(self) -> Result<Stat> {
+        match self {
+            Self::Open(file) => rustix::fs::fstat(file),
+            Self::Named(parent, name) => rustix::fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW),
+        }
+    }
+
+    /// Tells a full disk from an attribute that is too large, for which ext4 reports the same error.
+    fn is_disk_full(self) -> bool {
+        const MIN_FREE_BYTES: u64 = 1 << 20;
+        let (Self::Open(file) | Self::Named(file, _)) = self;
+        !rustix::fs::fstatvfs(file).is_ok_and(|space| space.f_bavail.saturating_mul(space.f_frsize) >= MIN_FREE_BYTES)
+    }
+
+    fn set_owner(self, uid: u64, gid: u64) -> Result<()> {
+        // The largest value means "unchanged" to the system.
+        let valid = |id: u64| u32::try_from(id).ok().filter(|id| *id != u32::MAX).ok_or(Errno::OVERFLOW);
+        let (uid, gid) = (Some(Uid::from_raw(valid(uid)?)), Some(Gid::from_raw(valid(gid)?)));
+        match self {
+            Self::Open(file) => rustix::fs::fchown(file, uid, gid),
+            Self::Named(parent, name) => rustix::fs::chownat(parent, name, uid, gid, AtFlags::SYMLINK_NOFOLLOW),
+        }
+    }
+
+    /// Sets the mode. This must not be called for a symbolic link, which it would follow.
+    fn set_mode(self, mode: u32) -> Result<()> {
+        let mode = Mode::from_raw_mode(mode);
+        match self {
+            Self::Open(file) => rustix::fs::fchmod(file, mode),
+            Self::Named(parent, name) => rustix::fs::chmodat(parent, name, mode, AtFlags::empty()),
+        }
+    }
+
+    fn set_attribute(self, attribute: &[u8], value: &[u8]) -> Result<()> {
+        match self {
+            Self::Open(file) => rustix::fs::fsetxattr(file, attribute, value, XattrFlags::empty()),
+            Self::Named(parent, name) => {
+                let path = [format!("/proc/self/fd/{}/", parent.as_raw_fd()).as_bytes(), name].concat();
+                rustix::fs::lsetxattr(&*path, attribute, value, XattrFlags::empty())
+            }
+        }
+    }
+
+    fn set_time(self, mtime: Timestamp) -> Result<()> {
+        let times = Timestamps {
+            last_access: Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT },
+            last_modification: Timespec { tv_sec: mtime.seconds, tv_nsec: mtime.nanoseconds.into() },
+        };
+        match self {
+            Self::Open(file) => rustix::fs::futimens(file, &times),
+            Self::Named(parent, name) => rustix::fs::utimensat(parent, name, &times, AtFlags::SYMLINK_NOFOLLOW),
+        }
+    }
+}

@@ -1,0 +1,399 @@
+//! Gives an extracted tree its final name only when it is complete.
+//!
+//! The tree is written into a hidden *staging directory* that only the user can enter:
+//!
+//! ```text
+//! .veritar-extract-RANDOM/lock      locked while the extraction runs
+//!                         tree/     becomes the target
+//!                         linked/   originals of hard links that were not selected themselves
+//!                         journal   lists the entries of tree/ before they are moved into an existing directory
+//! ```
+//! If the target does not exist, the staging directory is created next to it, and `tree` is renamed in one step. If the
+//! target is an empty directory, such as a mount point, the staging directory is created inside it, and the entries are
+//! moved one by one. A visible marker file then says that the target is incomplete until the last one has been moved.
+
+mod journal;
+mod private_directory;
+
+use std::ffi::{CStr, CString};
+use std::io::{self, Write as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, RenameFlags};
+use rustix::io::Errno;
+use veritar_core::escaped_short;
+
+use super::metadata::FileHandle;
+use super::paths::{self, OPEN_DIRECTORY, names_in, remove_tree};
+use super::problems::{Problems, Rejection, UnpackError};
+use super::{UnpackOptions, Unpacked, Unpacker};
+use private_directory::{Found, PrivateDirectory};
+
+/// The name of the file that marks a target as incomplete.
+pub const INCOMPLETE_MARKER: &str = "VERITAR-INCOMPLETE.txt";
+
+const MARKER_TEXT: &str = "This directory is incomplete. `veritar extract` is still writing to it, or was interrupted.
+Do not use its content. To start again, repeat the command.
+";
+
+const TREE: &CStr = c"tree";
+const LINKED: &CStr = c"linked";
+/// `mkfs` creates this directory, so a new file system is not quite empty.
+const LOST_AND_FOUND: &CStr = c"lost+found";
+
+/// The number of attempts to remove the staging directory. An attempt can fail while other threads are still writing.
+const REMOVAL_ATTEMPTS: usize = 5;
+
+/// The reason why nothing can be extracted to a target.
+#[derive(Debug, thiserror::Error)]
+pub enum TargetError {
+    /// The target cannot be used. The text completes a sentence that begins with the path of the target.
+    #[error("{0}")]
+    Unusable(String),
+    /// The target or its parent cannot be read or written.
+    #[error(transparent)]
+    System(#[from] io::Error),
+}
+
+impl From<Errno> for TargetError {
+    fn from(error: Errno) -> Self {
+        Self::System(error.into())
+    }
+}
+
+/// The place where a tree is written before it becomes the target. Dropping it removes an unpublished tree.
+#[derive(Debug)]
+pub struct Staging {
+    target: PathBuf,
+    /// The directory that holds the staging directory: the target, or its nearest ancestor that exists.
+    parent: OwnedFd,
+    parent_path: PathBuf,
+    /// The components of the target below `parent`. There are none if the target exists.
+    missing: Vec<Vec<u8>>,
+    directory: PrivateDirectory,
+    state: Mutex<StagingState>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum StagingState {
+    /// The tree is being written. A target that exists has the marker.
+    Open,
+    /// Some entries have been moved into the target and could not be moved back. The next run removes them.
+    PartlyMoved,
+    Published,
+    Discarded,
+}
+
+impl Staging {
+    /// Prepares to extract to `target`, and removes what interrupted extractions have left there.
+    ///
+    /// # Errors
+    /// Fails if `target` exists and is not an empty directory, or if nothing can be written there.
+    pub fn create(target: &Path) -> Result<Self, TargetError> {
+        let (parent_path, missing) = nearest_existing_directory(target)?;
+        let parent = rustix::fs::openat(CWD, &parent_path, OPEN_DIRECTORY & !OFlags::NOFOLLOW, Mode::empty())?;
+        // Cleaning up comes first, because the leftovers may have filled the disk.
+        if missing.is_empty() {
+            clear_existing_target(&parent)?;
+        } else if paths::status(&parent, INCOMPLETE_MARKER).is_err() {
+            // The leftovers of other extractions do not keep this one from working, so errors are ignored.
+            for name in names_in(&parent).unwrap_or_default() {
+                if let Found::Abandoned(directory) = PrivateDirectory::find(&parent, &name) {
+                    let _ = directory.remove(&parent);
+                }
+            }
+        }
+
+        let directory = PrivateDirectory::create(&parent)?;
+        if missing.is_empty()
+            && let Err(error) = create_marker(&parent, &directory)
+        {
+            let _ = directory.remove(&parent);
+            return Err(error);
+        }
+        let state = Mutex::new(StagingState::Open);
+        Ok(Self { target: target.to_owned(), parent, parent_path, missing, directory, state })
+    }
+
+    /// Returns the path of the target, as it was given.
+    #[must_use]
+    pub fn target(&self) -> &Path {
+        &self.target
+    }
+
+    /// Returns a path in the staging directory for the temporary file with this `number`.
+    #[must_use]
+    pub fn temporary_path(&self, number: usize) -> PathBuf {
+        self.parent_path.join(self.directory.path()).join(format!("temporary-{number}"))
+    }
+
+    /// Returns the path to give to the [`Unpacker`] for `path` in the target.
+    #[must_use]
+    pub fn path_in_tree(&self, path: &[u8]) -> Vec<u8> {
+        let mut joined = Vec::with_capacity(path.len() + TREE.count_bytes() + 1);
+        joined.extend_from_slice(TREE.to_bytes());
+        let missing_below_tree = self.missing.iter().skip(1).map(Vec::as_slice);
+        for part in missing_below_tree.chain([path]).filter(|part| !part.is_empty()) {
+            joined.push(b'/');
+            joined.extend_from_slice(part);
+        }
+        joined
+    }
+
+    /// Returns the path to give to the [`Unpacker`] for a file that is only needed as the original of hard links.
+    #[must_use]
+    pub fn path_outside_tree(number: usize) -> Vec<u8> {
+        [LINKED.to_bytes(), format!("/{number}").as_bytes()].concat()
+    }
+
+    /// Begins a new tree. A tree from an earlier call is removed.
+    ///
+    /// # Errors
+    /// Fails if the staging directory cannot be written.
+    pub fn unpacker(&self, options: UnpackOptions<'_>) -> Result<Unpacker, UnpackError> {
+        let clear = || {
+            remove_tree(self.directory.handle(), TREE)?;
+            remove_tree(self.directory.handle(), LINKED)?;
+            rustix::io::fcntl_dupfd_cloexec(self.directory.handle(), 0)
+        };
+        let root = clear().map_err(|error| Rejection::System(error.into()).into_error(b"the staging directory"))?;
+
+        let mut unpacker = Unpacker::new(root, options);
+        let tree = self.path_in_tree(b"");
+        unpacker.reserve_directory(&tree, unpacker.metadata.implied_directory_mode().as_raw_mode())?;
+        if self.missing.is_empty() {
+            unpacker.held_back_directory = Some(tree);
+        }
+        Ok(unpacker)
+    }
+
+    /// Writes the tree to the disk, and makes it the target. Warnings about the target's own metadata are added to
+    /// `unpacked`.
+    ///
+    /// # Errors
+    /// Fails if the tree cannot be written or moved, or if it has been discarded.
+    pub fn publish(&self, unpacked: &mut Unpacked) -> io::Result<()> {
+        let staging = self.directory.handle();
+        // Removing a name changes the times of a file with hard links, so this must precede the journal.
+        remove_tree(staging, LINKED)?;
+        if self.missing.is_empty() {
+            journal::write(staging, &self.open_tree()?)?;
+        }
+        rustix::fs::syncfs(staging)?;
+
+        let mut state = self.lock();
+        if *state != StagingState::Open {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
+        match self.missing.first() {
+            Some(name) => move_entry(staging, TREE, &self.parent, &CString::new(&**name)?)?,
+            None => self.fill_existing_target(unpacked, &mut state)?,
+        }
+        *state = StagingState::Published;
+
+        // The target is complete now. If the empty staging directory remains, the next run removes it.
+        let _ = self.directory.remove(&self.parent);
+        if let Some(metadata) = &unpacked.target_metadata {
+            let problems = Problems::new(0);
+            let _ = metadata.apply(FileHandle::Open(self.parent.as_fd()), &problems);
+            for (warning, count) in problems.take_result().warnings {
+                unpacked.warnings.entry(warning).and_modify(|known| known.members += 1).or_insert(count);
+            }
+        }
+        sync_directory(&self.parent);
+        Ok(())
+    }
+
+    /// Removes the tree, unless it has been published. Returns false in that case. Any thread may call this.
+    pub fn discard(&self) -> bool {
+        let mut state = self.lock();
+        if *state == StagingState::Open {
+            *state = StagingState::Discarded;
+            let is_removed = (0..REMOVAL_ATTEMPTS).any(|_| self.directory.remove(&self.parent).is_ok());
+            if is_removed && self.missing.is_empty() {
+                let _ = rustix::fs::unlinkat(&self.parent, INCOMPLETE_MARKER, AtFlags::empty());
+            }
+        }
+        *state != StagingState::Published
+    }
+
+    fn lock(&self) -> MutexGuard<'_, StagingState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn open_tree(&self) -> rustix::io::Result<OwnedFd> {
+        rustix::fs::openat(self.directory.handle(), TREE, OPEN_DIRECTORY, Mode::empty())
+    }
+
+    /// Moves the entries of the tree into the target, and removes the marker. After an error, they are moved back.
+    fn fill_existing_target(&self, unpacked: &Unpacked, state: &mut StagingState) -> io::Result<()> {
+        let (tree, target) = (self.open_tree()?, &self.parent);
+        let mut names = names_in(&tree)?;
+        // The archive may itself be the backup of an incomplete directory. Its marker then replaces ours.
+        let has_own_marker = names.iter().any(|name| is_marker(name));
+        names.retain(|name| !is_marker(name));
+        // The mode of the directory may be all that protects the files in it, so it is set before they arrive. Its
+        // warnings are reported when it is set for the second time.
+        if let Some(metadata) = &unpacked.target_metadata {
+            metadata.writable().apply(FileHandle::Open(target.as_fd()), &Problems::new(0))?;
+        }
+
+        let mut moved = Vec::new();
+        let mut move_all = || {
+            for name in &names {
+                if **name == *LOST_AND_FOUND && paths::is_directory(target, LOST_AND_FOUND) {
+                    replace_lost_and_found(&tree, target)?;
+                } else {
+                    move_entry(&tree, name, target, name)?;
+                    moved.push(name);
+                }
+            }
+            sync_directory(target);
+            if has_own_marker {
+                rustix::fs::renameat(&tree, INCOMPLETE_MARKER, target, INCOMPLETE_MARKER)
+            } else {
+                rustix::fs::unlinkat(target, INCOMPLETE_MARKER, AtFlags::empty())
+            }
+        };
+        let result = move_all();
+        if result.is_err() && moved.iter().any(|name| move_entry(target, name, &tree, name).is_err()) {
+            *state = StagingState::PartlyMoved;
+        }
+        Ok(result?)
+    }
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        self.discard();
+    }
+}
+
+fn is_marker(name: &CStr) -> bool {
+    name.to_bytes() == INCOMPLETE_MARKER.as_bytes()
+}
+
+/// Splits `target` into a directory that exists and the components below it.
+fn nearest_existing_directory(target: &Path) -> Result<(PathBuf, Vec<Vec<u8>>), TargetError> {
+    let unusable = |problem: &str| TargetError::Unusable(problem.to_owned());
+    let mut missing = Vec::new();
+    let mut existing = target;
+    loop {
+        match existing.symlink_metadata() {
+            Ok(_) if existing.is_dir() => return Ok((existing.to_owned(), missing)),
+            Ok(_) if missing.is_empty() => return Err(unusable("exists and is not a directory")),
+            Ok(_) => return Err(unusable("lies below something that is not a directory")),
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let name =
+            existing.file_name().ok_or_else(|| unusable("is not the path of a directory that can be created"))?;
+        missing.insert(0, name.as_bytes().to_vec());
+        existing = existing.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    }
+}
+
+/// Checks that `target` is empty, apart from the leftovers of interrupted extractions, and removes those.
+fn clear_existing_target(target: &OwnedFd) -> Result<(), TargetError> {
+    let mut abandoned = Vec::new();
+    let mut others = Vec::new();
+    let mut has_marker = false;
+    for name in names_in(target)? {
+        match PrivateDirectory::find(target, &name) {
+            Found::Abandoned(directory) => abandoned.push(directory),
+            Found::InUse => return Err(in_use()),
+            Found::Other if is_marker(&name) => has_marker = true,
+            Found::Other if *name == *LOST_AND_FOUND && paths::is_directory(target, LOST_AND_FOUND) => {}
+            Found::Other => others.push(name),
+        }
+    }
+
+    if has_marker && !others.is_empty() {
+        let is_origin = |staging: &&PrivateDirectory| journal::covers(staging.handle(), target, &others);
+        let Some(staging) = abandoned.iter().find(is_origin) else {
+            let problem = "holds an incomplete extraction, and files that were added or changed afterwards";
+            return Err(TargetError::Unusable(problem.to_owned()));
+        };
+        let tree = rustix::fs::openat(staging.handle(), TREE, OPEN_DIRECTORY, Mode::empty())?;
+        for name in std::mem::take(&mut others) {
+            move_entry(target, &name, &tree, &name)?;
+        }
+    }
+    for staging in abandoned {
+        staging.remove(target)?;
+    }
+    if let Some(name) = others.iter().min() {
+        return Err(TargetError::Unusable(format!(
+            "is not empty, because it contains {}",
+            escaped_short(name.as_bytes())
+        )));
+    }
+    Ok(())
+}
+
+fn in_use() -> TargetError {
+    TargetError::Unusable("is in use by another extraction".to_owned())
+}
+
+/// Marks `target` as incomplete. The marker of an interrupted extraction is kept.
+fn create_marker(target: &OwnedFd, own: &PrivateDirectory) -> Result<(), TargetError> {
+    // Two extractions that start at the same time both find the target empty. At least one of them sees the other now.
+    let is_other_staging = |name: &CString| **name != *own.name() && PrivateDirectory::has_name(name);
+    if names_in(target)?.iter().any(is_other_staging) {
+        return Err(in_use());
+    }
+
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+    match rustix::fs::openat(target, INCOMPLETE_MARKER, flags, Mode::from_raw_mode(0o644)) {
+        // The name says enough if the disk has no room for the text.
+        Ok(marker) => drop(std::fs::File::from(marker).write_all(MARKER_TEXT.as_bytes())),
+        Err(Errno::EXIST) => {}
+        Err(error) => return Err(error.into()),
+    }
+    Ok(())
+}
+
+/// Handles an archive of a file system that is extracted into a new file system, so that both have `lost+found`.
+fn replace_lost_and_found(tree: &OwnedFd, target: &OwnedFd) -> rustix::io::Result<()> {
+    match rustix::fs::unlinkat(tree, LOST_AND_FOUND, AtFlags::REMOVEDIR) {
+        // The existing directory is preferred, because `mkfs` has reserved space in it.
+        Ok(()) => Ok(()),
+        // This only succeeds if the existing directory is empty.
+        Err(_) => rustix::fs::renameat(tree, LOST_AND_FOUND, target, LOST_AND_FOUND),
+    }
+}
+
+/// Moves a file or directory without replacing anything.
+fn move_entry(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name: &CStr) -> rustix::io::Result<()> {
+    match rename_without_replacing(from, name, to, new_name) {
+        // Moving a directory rewrites its entry `..`, for which users other than root need write permission.
+        Err(Errno::ACCESS) if paths::is_directory(from, name) => {
+            let mode = Mode::from_raw_mode(paths::status(from, name)?.st_mode);
+            rustix::fs::chmodat(from, name, mode | Mode::RWXU, AtFlags::empty())?;
+            let directory = rustix::fs::openat(from, name, OPEN_DIRECTORY, Mode::empty())?;
+            let moved = rename_without_replacing(from, name, to, new_name);
+            rustix::fs::fchmod(directory, mode).and(moved)
+        }
+        moved => moved,
+    }
+}
+
+fn rename_without_replacing(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name: &CStr) -> rustix::io::Result<()> {
+    match rustix::fs::renameat_with(from, name, to, new_name, RenameFlags::NOREPLACE) {
+        // NFS and old kernels do not support the flag.
+        Err(Errno::INVAL | Errno::NOSYS) => match paths::status(to, new_name) {
+            Err(Errno::NOENT) => rustix::fs::renameat(from, name, to, new_name),
+            Ok(_) => Err(Errno::EXIST),
+            Err(error) => Err(error),
+        },
+        renamed => renamed,
+    }
+}
+
+/// Makes new names survive a crash. Errors are ignored, because not every file system can sync a directory.
+fn sync_directory(directory: &OwnedFd) {
+    let _ = rustix::fs::fsync(directory);
+}

@@ -1,0 +1,239 @@
+//! `veritar extract`: writes the members of an archive to a directory, which appears only if the archive is intact.
+
+mod cleanup;
+mod json;
+mod result;
+mod text;
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::{Args, ValueHint};
+use veritar_archive::Staging;
+use veritar_core::escaped_message;
+use veritar_io::ArchivePath;
+use veritar_verify::{
+    Archive, ArchiveInput, ExtractError, ExtractOptions, FolderChecksums, PathFilter, Record, SalvageRequest,
+    extract_into, extract_salvaged, sidecar_records, staging_for,
+};
+
+use crate::cli::args::archive_path::file_parser;
+use crate::cli::args::given_records::{self, GivenRecords};
+use crate::cli::args::inputs::Inputs;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{CharsetArgs, ReadArgs, ReportFormat, options};
+use crate::cli::read::archive_files::ArchiveFiles;
+use crate::cli::read::charset;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::signals::Signals;
+use result::Finished;
+
+/// The steps of a repair are announced only for archives above this size, or of unknown size.
+const QUICK_BYTES: u64 = 64 << 20;
+
+const EXAMPLES: &str = "\
+Examples:
+  # Extract a backup into a new directory
+  veritar extract backup.tar.gz --to restored
+
+  # Extract one directory and all certificates
+  veritar extract backup.tar.gz app/config '*.pem' --to restored
+
+  # Get what is left of a damaged archive
+  veritar extract backup.tar.gz --to restored --salvage
+
+Exit codes: 0 if everything selected was extracted. 1 if the archive is damaged,
+a member is dangerous, or a PATH matches nothing. The others are as for verify.";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+#[command(mut_arg("quiet", |quiet| quiet.help("Print only warnings and errors").long_help(None)))]
+pub(crate) struct ExtractArgs {
+    /// Archive to extract, or `-` for standard input
+    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    archive: ArchivePath,
+    /// Members to extract [default: all]
+    ///
+    /// Give each path as `veritar list` shows it. The path of a directory selects everything below it. A path may also
+    /// be a pattern, which is written as for `veritar find`. For example, '*.pem' matches in every directory.
+    #[arg(value_name = "PATH")]
+    paths: Vec<OsString>,
+    /// Target directory, which must be new or empty
+    #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, short_alias = 'C')]
+    to: PathBuf,
+    /// Remove the first N components of each path
+    ///
+    /// With 1, the member app/config/app.yml is extracted as config/app.yml. As with tar, a leading `./` counts as a
+    /// component.
+    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
+    strip_components: usize,
+    /// Restore devices, setuid bits and capabilities
+    ///
+    /// These can give other users of this machine more rights, so they are left out by default. Use this option to
+    /// restore a system or a container volume from an archive that you trust.
+    #[arg(long)]
+    keep_privileges: bool,
+    /// Extract what is left of a damaged archive
+    ///
+    /// veritar first repairs the archive as `veritar repair` would, without changing the archive file. Damaged files go
+    /// into the directory VERITAR-DAMAGED in the target. The file VERITAR-MEMBERS.txt states the condition of each
+    /// member. Members that cannot be extracted safely are left out.
+    ///
+    /// Salvaging needs free space for twice the size of the unpacked archive, both in the target and in TMPDIR.
+    #[arg(long, conflicts_with = "inside")]
+    salvage: bool,
+    /// Check salvaged members against a listing (repeatable)
+    ///
+    /// FILE contains digests of the members from before the damage, as for `veritar repair`.
+    #[arg(long, value_name = "FILE", requires = "salvage", hide_short_help = true)]
+    listing: Vec<PathBuf>,
+    /// Further volumes of the archive, in order
+    ///
+    /// An archive can be split into several files, called volumes, by `tar --multi-volume` or `split`. Give the first
+    /// volume as ARCHIVE. Put this option after the paths, or veritar would take them for further volumes.
+    #[arg(long, value_name = "VOLUME", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    #[arg(conflicts_with_all = ["digest", "checksums"], hide_short_help = true)]
+    volumes: Vec<ArchivePath>,
+    /// Do not check the content of matching members (repeatable)
+    ///
+    /// veritar normally warns if an extracted dump, database or inner archive is damaged. To save the time for these
+    /// checks, give `--skip-content '**'`. The archive itself is still checked.
+    #[arg(long, value_name = "PATTERN", hide_short_help = true)]
+    skip_content: Vec<String>,
+    /// Require this digest of the archive file: sha256:HEX or blake3:HEX
+    #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
+    digest: Option<String>,
+    /// Require that this file of SHA-256 checksums lists the archive (repeatable)
+    ///
+    /// Even without this option, veritar reads the checksum files and the receipt that it finds next to the archive.
+    #[arg(long, value_name = "FILE", help_heading = "Trust", hide_short_help = true)]
+    checksums: Vec<PathBuf>,
+    #[command(flatten)]
+    names: CharsetArgs,
+    /// Format of the report
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: ReportFormat,
+    /// Show all findings
+    #[arg(long, short, hide_short_help = true)]
+    verbose: bool,
+    #[command(flatten)]
+    reading: ReadArgs,
+}
+
+impl ExtractArgs {
+    pub(crate) fn inputs(&self) -> Inputs {
+        let mut inputs = Inputs::new(&[std::slice::from_ref(&self.archive), &self.volumes].concat(), &self.reading);
+        inputs.add(&self.checksums);
+        inputs.add(&self.listing);
+        inputs
+    }
+
+    fn check(&self, files: &ArchiveFiles) -> Result<(), CliError> {
+        let problem = if self.archive.is_directory() {
+            "ARCHIVE is a directory; name one of the archives in it"
+        } else if self.to == Path::new("-") {
+            "--to takes a directory; `veritar cat` writes to standard output"
+        } else if self.to.to_string_lossy().contains("://") {
+            "--to takes a directory on this machine"
+        } else if self.paths.iter().any(|path| path.is_empty()) {
+            "a PATH is empty; leave it out to extract all members"
+        } else if self.salvage && files.paths().len() > 1 && !files.can_be_read_again() {
+            "--salvage reads volumes twice, so they must be files and not pipes"
+        } else {
+            return self.names.check(files.can_be_read_again());
+        };
+        Err(CliError::Usage(problem.to_owned()))
+    }
+
+    fn options(&self) -> Result<ExtractOptions, CliError> {
+        let mut options = ExtractOptions::default();
+        options.read = options::read_options(&self.reading, "none", "none")?;
+        options.paths = self.paths.iter().map(|path| path.as_bytes().to_vec()).collect();
+        options.strip_components = self.strip_components;
+        options.keep_privileges = self.keep_privileges;
+        options.checked_content = PathFilter::new(&[], &self.skip_content)
+            .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?;
+        options.inside = options::inside(&self.reading);
+        Ok(options)
+    }
+}
+
+pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
+    let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
+    args.check(&files)?;
+    let mut options = args.options()?;
+    let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?.for_archive(&args.archive);
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?.for_one_archive();
+    options.charset = args.names.resolve(|| files.open(&options.read), &options.inside, &options.read, &mut secrets)?;
+    charset::report_guess(options.charset, &args.archive.name());
+    let expected = given_records::listings(&args.listing)?;
+
+    let signals = Signals::register()?;
+    options.stop = Arc::clone(&signals.stop);
+    let result = staging_for(&args.to).and_then(|staging| {
+        let staging = cleanup::discarded_on_signal(staging, &signals);
+        let progress = BatchProgress::of(&options.read.progress);
+        let _bar = Bar::start(args.reading.effort.shows_progress(), &args.archive.name(), &progress);
+        if !args.salvage {
+            return extract_intact(&staging, &files, &records, &options, &mut secrets);
+        }
+        let request = SalvageRequest {
+            archive: &args.archive,
+            volumes: &files.paths()[1..],
+            records: with_sidecar_records(records, &files, &options),
+            expected,
+            progress: &|step| show_step(args, step),
+        };
+        extract_salvaged(&staging, request, &options, &mut secrets).map(Finished::of_salvage)
+    });
+
+    let finished = match (result, signals.received()) {
+        (Ok(finished), _) => finished,
+        (Err(_), Some(signal)) => return Ok(cleanup::report_signal(signal)),
+        (Err(error), None) => Finished::of_error(error)?,
+    };
+    let shown = match args.format {
+        ReportFormat::Text => text::write(&mut output::text(), args, &finished),
+        ReportFormat::Json | ReportFormat::Jsonl => {
+            json::write(&mut output::json(args.format.json_layout()), args, &finished)
+        }
+    };
+    if let Some((_, message)) = &finished.error {
+        output::print_error(&format!("{}; nothing was extracted", escaped_message(message)));
+    }
+    shown.map_err(|error| CliError::output(&error))?;
+    Ok(finished.exit())
+}
+
+fn extract_intact(
+    staging: &Staging,
+    files: &ArchiveFiles,
+    records: &[Record],
+    options: &ExtractOptions,
+    secrets: &mut Secrets,
+) -> Result<Finished, ExtractError> {
+    let open = || match files.paths() {
+        [only] => Archive::of(only).compared_with(records.iter().cloned()),
+        _ => files.open(&options.read),
+    };
+    let again = files.can_be_read_again().then_some(&open as &dyn Fn() -> Archive);
+    extract_into(staging, ArchiveInput { archive: open(), again }, options, secrets).map(Finished::of_extraction)
+}
+
+/// Adds the digests and signatures next to the archive to those that the options give.
+fn with_sidecar_records(mut records: Vec<Record>, files: &ArchiveFiles, options: &ExtractOptions) -> Vec<Record> {
+    if let [only] = files.paths() {
+        records.extend(sidecar_records(only, &options.read.trust.certificates, &FolderChecksums::default()));
+    }
+    records
+}
+
+fn show_step(args: &ExtractArgs, step: &str) {
+    if !args.reading.effort.quiet && args.archive.bytes().is_none_or(|bytes| bytes > QUICK_BYTES) {
+        output::print_note(step);
+    }
+}

@@ -1,0 +1,167 @@
+//! Writes the text report of `veritar extract`.
+//!
+//! ```text
+//! EXTRACTED restored: 12 files (3.4 MiB), 3 directories
+//!   checked   receipt, gzip checksum, 15 tar members
+//! ```
+
+use std::io;
+
+use anstyle::AnsiColor;
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_path, human_bytes};
+use veritar_envelope::Undone;
+use veritar_report::{ArchiveReport, TextWriter, checks_made, missing_checksums, write_problems, write_text};
+use veritar_verify::document::ExtractionStatus;
+use veritar_verify::{Certainty, Extraction, MemberCounts, RepairChange};
+
+use super::ExtractArgs;
+use super::result::{AppliedRepair, Finished};
+use crate::cli::reports::rows::{RowContent, TextReport};
+use crate::cli::reports::salvaged::{add_members, described};
+
+/// `--salvage` can help with errors in these areas.
+const SALVAGEABLE_AREAS: [&str; 9] =
+    ["compressed", "cpio", "gzip", "mangled", "openpgp", "rule", "salvage", "tar", "volume"];
+
+pub(super) fn write(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {
+    match (&finished.extraction, finished.extracted()) {
+        (Some(extraction), Some(counts)) => write_extracted(out, args, finished, extraction, counts),
+        (Some(extraction), None) => write_not_extracted(out, args, extraction),
+        // The caller prints the error.
+        (None, _) if finished.error.is_some() => Ok(()),
+        (None, _) => write_unreadable(out, args, finished),
+    }
+}
+
+fn write_extracted(
+    out: &mut dyn TextWriter,
+    args: &ExtractArgs,
+    finished: &Finished,
+    extraction: &Extraction,
+    counts: MemberCounts,
+) -> io::Result<()> {
+    let is_complete = finished.status() == ExtractionStatus::Extracted;
+    let with_severity = |severity| finished.findings().iter().filter(move |finding| finding.severity == severity);
+    if args.reading.effort.quiet && is_complete && with_severity(Severity::Warning).next().is_none() {
+        return Ok(());
+    }
+
+    let (colour, word) = if is_complete { (AnsiColor::Green, "EXTRACTED") } else { (AnsiColor::Yellow, "SALVAGED") };
+    let mut text = TextReport::new(colour, word, &args.to.to_string_lossy(), &summary(counts));
+    if let Some(repair) = &finished.repair {
+        add_repair(&mut text, args, finished, repair);
+    }
+    if finished.new_archive().is_none() {
+        let checks: Vec<String> = extraction.outer.iter().chain([&extraction.outcome]).flat_map(checks_made).collect();
+        if !checks.is_empty() {
+            text.row("checked", checks.join(", "));
+        }
+        let mut gaps = extraction.outer.iter().chain([&extraction.outcome]).map(missing_checksums);
+        if let Some(Some(gap)) = gaps.next().filter(|_| gaps.all(|gap| gap.is_some())) {
+            text.row("unchecked", gap);
+        }
+    }
+    text.rows("note", finished.notes.iter().cloned());
+
+    if args.verbose {
+        text.show_all();
+    }
+    text.rows("error", with_severity(Severity::Error).map(sentence));
+    text.rows("warning", with_severity(Severity::Warning).map(sentence));
+    let is_shown = |finding: &&Finding| args.verbose || finding.code.area() == "extract";
+    text.rows("note", with_severity(Severity::Info).filter(is_shown).map(sentence));
+    text.write(out)
+}
+
+fn summary(counts: MemberCounts) -> String {
+    let mut parts = vec![format!("{} ({})", counted(counts.files, "file"), human_bytes(counts.content_bytes))];
+    if counts.directories > 0 {
+        parts.push(counted_as(counts.directories, "directory", "directories"));
+    }
+    for (count, noun) in [(counts.links, "link"), (counts.others, "special file")] {
+        if count > 0 {
+            parts.push(counted(count, noun));
+        }
+    }
+    parts.join(", ")
+}
+
+/// Formats a finding. The messages about the extraction itself already name their members.
+fn sentence(finding: &Finding) -> String {
+    match &finding.location.entry {
+        Some(path) if finding.code != &code::EXTRACT_REFUSED => {
+            format!("{}: {} ({})", escaped(path), escaped_message(&finding.message), finding.code.id)
+        }
+        _ => format!("{} ({})", escaped_message(&finding.message), finding.code.id),
+    }
+}
+
+fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, repair: &AppliedRepair) {
+    text.rows("damage", finished.damage.iter().take(1).map(described));
+    let method = match &repair.change {
+        RepairChange::Blocks(_) => "the PAR2 files were used".to_owned(),
+        RepairChange::Start(_) => "the start of the archive came from its receipt".to_owned(),
+        RepairChange::Bit(..) => "one bit was flipped back".to_owned(),
+        RepairChange::Undone(undone, _) => undone.iter().map(Undone::description).collect::<Vec<_>>().join(", and "),
+        RepairChange::Members(new) => {
+            if !args.paths.is_empty() {
+                text.row("note", "the next figures are for the entire archive, not only for the selected members");
+            }
+            text.rows("undone", new.undone.iter().map(Undone::description));
+            add_members(text, new, &finished.damage);
+            String::new()
+        }
+    };
+    match repair.certainty {
+        _ if method.is_empty() => {}
+        Certainty::Proved => text.row("repair", format_args!("{method}, and the result is proved to be the original")),
+        _ => text.row("repair", format_args!("{method}, but only a recorded digest would prove the result")),
+    }
+
+    let Some(names) = &repair.names else { return };
+    let in_target = |name: &str| RowContent::Path(escaped_path(&args.to.join(name)).to_string());
+    if let Some(directory) = &names.damaged_directory {
+        text.add("set aside", in_target(directory));
+    }
+    text.add("list", in_target(&names.member_list));
+}
+
+fn write_not_extracted(out: &mut dyn TextWriter, args: &ExtractArgs, extraction: &Extraction) -> io::Result<()> {
+    let outcome = &extraction.outcome;
+    if args.verbose {
+        write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], true)?;
+    } else {
+        write_problems(out, outcome)?;
+    }
+
+    let mut errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let advice = if args.salvage || !args.reading.inside.is_empty() {
+        ""
+    } else if errors.clone().any(|error| error.code == &code::SOURCE_UNRECOGNISED) && !outcome.layers.is_empty() {
+        " If the content is not an archive, `veritar cat ARCHIVE > FILE` decodes it."
+    } else if errors.any(is_salvageable) {
+        " To get what can be recovered, add --salvage."
+    } else {
+        ""
+    };
+    out.prose("", &format!("Nothing was extracted.{advice}"))?;
+    out.flush()
+}
+
+fn is_salvageable(error: &Finding) -> bool {
+    let is_damage = error.code.on_error == OnError::Fail && SALVAGEABLE_AREAS.contains(&error.code.area());
+    let other_codes =
+        [&code::SOURCE_DIGEST, &code::TAR_ZEROS_AT_END, &code::SALVAGE_UNPROVED, &code::TAR_UNSUPPORTED_TYPE];
+    is_damage || other_codes.contains(&error.code)
+}
+
+fn write_unreadable(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {
+    let mut text = TextReport::new(AnsiColor::Red, "NOT EXTRACTED", &args.archive.name(), "nothing could be salvaged");
+    text.rows("error", finished.damage.iter().map(described));
+    text.rows("note", finished.notes.iter().cloned());
+    // An inconclusive error, such as a missing passphrase, has a fix that lets a second attempt get further.
+    let has_remedy = |error: &&Finding| error.code.on_error == OnError::Inconclusive && error.code.area() != "source";
+    text.rows("next", finished.damage.iter().filter(has_remedy).take(1).map(|error| escaped_message(error.fix())));
+    text.write(out)
+}

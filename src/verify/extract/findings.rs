@@ -1,0 +1,110 @@
+//! Turns the problems of an extraction into findings.
+
+use std::io;
+
+use veritar_archive::{UnpackWarning, Unpacked, WarningCount};
+use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::{Finding, Location, counted, escaped_short, to_u64};
+use veritar_rule::Evaluation;
+
+use super::{ExtractOptions, Policy};
+use crate::outcome::{Outcome, Verdict};
+
+/// The findings in these areas are about names or about a product's requirements. The unpacker checks the names itself,
+/// and the requirements do not matter for an extraction.
+const IRRELEVANT_AREAS: [&str; 3] = ["entry", "rule", "rules"];
+
+/// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
+pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
+    // A missing end marker and trailing data can mean that members are lost, so these errors remain.
+    let is_about_container = |finding: &Finding| finding.code == &code::RULE_TAR_POLICY;
+    let (about_container, mut about_content): (Vec<_>, Vec<_>) = rules.findings.drain(..).partition(is_about_container);
+    about_content.retain(|finding| !IRRELEVANT_AREAS.contains(&finding.code.area()));
+    about_content.append(&mut rules.content_findings);
+
+    about_container.into_iter().chain(about_content.into_iter().map(|mut finding| {
+        let is_damage = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+        if !is_damage {
+            return finding.with_severity(Severity::Info);
+        }
+        let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
+        finding.fix = Some(fix.to_owned());
+        finding.with_severity(Severity::Warning)
+    }))
+}
+
+/// Adds findings about the extraction to `outcome`, and updates its verdict.
+pub(super) fn add_all(outcome: &mut Outcome, findings: impl IntoIterator<Item = Finding>) {
+    outcome.findings.extend(findings);
+    outcome.verdict = Verdict::of(&outcome.findings, false);
+}
+
+/// Returns an error for each member that was not written.
+pub(super) fn refusals(unpacked: &Unpacked, policy: Policy) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for member in &unpacked.refused {
+        let message = format!("{} is not extracted, because {}", escaped_short(&member.path), member.reason);
+        findings.push(Finding::new(&code::EXTRACT_REFUSED, Location::whole().of_entry(&member.path), message));
+    }
+    let unnamed = unpacked.refused_count.saturating_sub(to_u64(unpacked.refused.len()));
+    if unnamed > 0 {
+        let message = format!("{} cannot be extracted either", counted(unnamed, "further member"));
+        findings.push(Finding::new(&code::EXTRACT_REFUSED, Location::whole(), message));
+    }
+    if policy == Policy::Salvage {
+        for finding in &mut findings {
+            finding.fix = Some("If you need the content of a file, write it out with `veritar cat`.".to_owned());
+        }
+    }
+    findings
+}
+
+pub(super) fn nothing_selected(options: &ExtractOptions) -> Finding {
+    let message = match options.strip_components {
+        0 => "no selected member can be extracted; devices need --keep-privileges".to_owned(),
+        count => format!("no selected member has a path that is long enough for --strip-components {count}"),
+    };
+    Finding::new(&code::EXTRACT_NO_MATCH, Location::whole(), message)
+}
+
+/// Returns one finding for each way in which the result differs from the archive.
+pub(super) fn warnings(unpacked: &Unpacked) -> impl Iterator<Item = Finding> {
+    unpacked.warnings.iter().map(|(warning, WarningCount { members, path, .. })| {
+        let mut subject = escaped_short(path);
+        if *members > 1 {
+            subject = format!("{subject} and {}", counted(members - 1, "other member"));
+        }
+        let (code, problem) = describe(warning);
+        let finding = Finding::new(code, Location::whole(), format!("{problem}: {subject}"));
+        // Users other than root expect to own what they extract.
+        if *warning == UnpackWarning::OwnerNeedsRoot { finding.with_severity(Severity::Info) } else { finding }
+    })
+}
+
+fn describe(warning: &UnpackWarning) -> (&'static Code, String) {
+    let skipped = |what: &str| (&code::EXTRACT_PRIVILEGES, format!("{what} only restored with --keep-privileges"));
+    let metadata = |problem: &str| (&code::EXTRACT_METADATA, problem.to_owned());
+    let failed = |action: &str, number: &i32| {
+        let error = io::Error::from_raw_os_error(*number).to_string();
+        let reason = error.split(" (os error").next().unwrap_or_default().to_lowercase();
+        (&code::EXTRACT_METADATA, format!("failed to {action} ({reason})"))
+    };
+    match warning {
+        UnpackWarning::DeviceSkipped => skipped("devices are"),
+        UnpackWarning::SetIdSkipped => skipped("setuid and setgid bits are"),
+        UnpackWarning::CapabilitiesSkipped => skipped("capabilities are"),
+        UnpackWarning::UnknownType => (&code::EXTRACT_LEFT_OUT, "sockets and unknown types were left out".to_owned()),
+        UnpackWarning::Replaced => (&code::EXTRACT_LEFT_OUT, "the last copy of a repeated path was kept".to_owned()),
+        UnpackWarning::OwnerNeedsRoot => metadata("only root can restore other owners"),
+        UnpackWarning::SetIdWithoutOwner => metadata("setuid and setgid bits were left out because the owner differs"),
+        UnpackWarning::AclUnusable => {
+            metadata("an access control list names an unknown user or group, or is not a valid POSIX list")
+        }
+        UnpackWarning::OwnerFailed(number) => failed("set the owner", number),
+        UnpackWarning::ModeFailed(number) => failed("set the mode", number),
+        UnpackWarning::TimeFailed(number) => failed("set the modification time", number),
+        UnpackWarning::AttributeFailed(number) => failed("set extended attributes", number),
+        UnpackWarning::AclFailed(number) => failed("set an access control list", number),
+        UnpackWarning::SpecialFileFailed(number) => failed("create a device or FIFO", number),
+    }
+}

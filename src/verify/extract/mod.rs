@@ -1,0 +1,376 @@
+//! Extracts an archive in the same pass that verifies it, and publishes the files only if it is intact.
+//!
+//! ```text
+//! ArchiveReader ──► Extractor ──┬─► Placement ──► Unpacker ──► staging directory ──► target
+//!                               └─► Verifier ───► findings ───────────────────────────┘ (only without errors)
+//! ```
+//! The layers, the container and the recorded digests decide whether the files are published. A damaged dump inside an
+//! intact archive is only a warning, because people need their files in any case.
+//!
+//! An archive stores the content of a file with several names only once. If that member is not selected but a later
+//! hard link is, the archive is read a second time.
+
+mod findings;
+mod placement;
+#[cfg(feature = "parity")]
+mod salvage;
+mod selection;
+mod sink;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use veritar_archive::{Staging, TargetError, UnpackError};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Charset, Finding, SecretProvider, escaped_path};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+
+use crate::archive::Archive;
+use crate::compare::members::PathFilter;
+use crate::digest::HashAlgorithms;
+use crate::error::Error;
+use crate::options::ReadOptions;
+use crate::outcome::{MemberCounts, Outcome, Verdict};
+use crate::verification::{VerifyOptions, read_inside, verify};
+use placement::{DamagedFiles, Originals, Placement};
+use sink::Tree;
+
+pub(crate) use findings::relevant_rule_findings;
+#[cfg(feature = "parity")]
+pub use salvage::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
+
+/// The most times that an archive is read to find the originals of hard links. A second time is enough, unless a link
+/// refers to another link.
+const MAX_PASSES: usize = 4;
+
+/// The options for extracting an archive. By default, all members are extracted.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ExtractOptions {
+    /// The options for reading the archive. No digests of members are computed.
+    pub read: ReadOptions,
+    /// The members to extract, or all if this is empty. The path of a directory selects everything below it. A path may
+    /// also be a glob pattern, as for [`PathFilter`].
+    pub paths: Vec<Vec<u8>>,
+    /// The number of components to remove from the start of each path. As with tar, a leading `./` counts as one.
+    pub strip_components: usize,
+    /// Whether to restore devices, setuid and setgid bits, and file capabilities.
+    pub keep_privileges: bool,
+    /// Selects the members whose content is checked, so that a damaged dump or database causes a warning.
+    pub checked_content: PathFilter,
+    /// Another thread can set this flag to cancel the extraction.
+    pub stop: Arc<AtomicBool>,
+    /// The character set from which names that are not UTF-8 are converted.
+    #[doc(hidden)]
+    pub charset: Option<Charset>,
+    /// The member to open at each level of nesting, if an inner archive is extracted.
+    #[doc(hidden)]
+    pub inside: Vec<Vec<u8>>,
+}
+
+impl Default for ExtractOptions {
+    fn default() -> Self {
+        Self {
+            read: ReadOptions { archive_hashes: HashAlgorithms::default(), ..ReadOptions::default() },
+            paths: Vec::new(),
+            strip_components: 0,
+            keep_privileges: false,
+            checked_content: PathFilter::default(),
+            stop: Arc::default(),
+            charset: None,
+            inside: Vec::new(),
+        }
+    }
+}
+
+/// The result of an extraction.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+#[must_use = "nothing has been extracted if the archive is damaged"]
+pub struct Extraction {
+    /// The number of members in the target directory, or `None` if nothing was extracted.
+    pub extracted: Option<MemberCounts>,
+    /// The findings about the archive and about its extraction. The verdict is [`Verdict::Pass`] only if everything
+    /// that was selected has been extracted. It does not say that the backup is complete, because no product's rules
+    /// are applied.
+    pub outcome: Outcome,
+    /// The outcomes of the archives around an inner archive, outermost first.
+    #[doc(hidden)]
+    pub outer: Vec<Outcome>,
+}
+
+/// The reason why an extraction could not be attempted or finished. Nothing has been extracted.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ExtractError {
+    /// The archive or a secret could not be read.
+    #[error(transparent)]
+    Read(#[from] Error),
+    /// The target is not an empty directory, or another extraction is using it.
+    #[error("{} {problem}", escaped_path(target))]
+    Target {
+        /// The target directory.
+        target: PathBuf,
+        /// The problem, as the rest of a sentence that begins with the path.
+        problem: String,
+    },
+    /// Writing failed, for example because the disk is full.
+    #[error("failed to write {name}: {error}")]
+    Write {
+        /// The escaped path of the member or of the target.
+        name: String,
+        /// The error of the system.
+        #[source]
+        error: io::Error,
+    },
+    /// The archive exceeds one of the [`Limits`](veritar_core::Limits) for extraction. The message names it.
+    #[error("{0}")]
+    Limit(String),
+    /// [`ExtractOptions::stop`] was set.
+    #[error("cancelled")]
+    Cancelled,
+}
+
+impl From<UnpackError> for ExtractError {
+    fn from(error: UnpackError) -> Self {
+        match error {
+            UnpackError::Limit(message) => Self::Limit(message),
+            UnpackError::Write { member, error } => Self::Write { name: member, error },
+        }
+    }
+}
+
+impl ExtractError {
+    fn writing(target: &Path, error: io::Error) -> Self {
+        Self::Write { name: escaped_path(target).to_string(), error }
+    }
+}
+
+/// Extracts `archive` into the directory `target`, which must be empty or not exist.
+///
+/// The files appear only after every layer, the container, and any checksum file, receipt or signature next to the
+/// archive have been verified. Nothing is ever written outside `target`, or through a link from the archive.
+///
+/// ```
+/// use veritar::{ExtractOptions, KnownSecrets, Verdict};
+/// # std::env::set_current_dir("../..")?;
+/// # let scratch = tempfile::tempdir()?;
+/// # let target = scratch.path().join("restored");
+///
+/// let mut options = ExtractOptions::default();
+/// options.paths.push(b"*.pem".to_vec());
+/// let archive = "corpus/good/ucp-mke-3.4.5.tar";
+/// let extraction = veritar::extract(archive, &target, &options, &mut KnownSecrets::default())?;
+/// for finding in &extraction.outcome.findings {
+///     println!("{}: {}", finding.code.id, finding.message);
+/// }
+/// assert_eq!(extraction.outcome.verdict, Verdict::Pass);
+/// assert!(extraction.extracted.is_some_and(|members| members.files > 0));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// Fails if the archive cannot be read or the target cannot be written. Damage is reported in the [`Extraction`]
+/// instead, as is a member that cannot be extracted safely.
+pub fn extract(
+    archive: impl Into<Archive>,
+    target: impl AsRef<Path>,
+    options: &ExtractOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Extraction, ExtractError> {
+    let staging = staging_for(target.as_ref())?;
+    let archive = archive.into();
+    let reopener = archive.reopener();
+    let again = reopener.as_ref().map(|reopen| reopen as &dyn Fn() -> Archive);
+    extract_into(&staging, ArchiveInput { archive, again }, options, secrets)
+}
+
+/// Prepares an extraction to `target`.
+///
+/// # Errors
+/// Fails if `target` cannot be used.
+pub fn staging_for(target: &Path) -> Result<Staging, ExtractError> {
+    Staging::create(target).map_err(|error| match error {
+        TargetError::Unusable(problem) => ExtractError::Target { target: target.to_owned(), problem },
+        TargetError::System(error) => ExtractError::writing(target, error),
+    })
+}
+
+/// An archive to extract.
+pub struct ArchiveInput<'a> {
+    /// The archive for the first pass.
+    pub archive: Archive,
+    /// Opens the archive again. It is `None` for a stream.
+    pub again: Option<&'a dyn Fn() -> Archive>,
+}
+
+/// Like [`extract()`], for a caller that has prepared the staging directory.
+///
+/// # Errors
+/// See [`ExtractError`].
+pub fn extract_into(
+    staging: &Staging,
+    input: ArchiveInput<'_>,
+    options: &ExtractOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Extraction, ExtractError> {
+    ExtractionJob { staging, options, policy: Policy::AllOrNothing, damaged: None }.run(input, secrets)
+}
+
+/// Says what an error means for the other members.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Policy {
+    AllOrNothing,
+    /// Whatever could be read and written is published.
+    #[cfg_attr(not(feature = "parity"), expect(dead_code, reason = "salvaging needs the feature"))]
+    Salvage,
+}
+
+struct ExtractionJob<'a> {
+    staging: &'a Staging,
+    options: &'a ExtractOptions,
+    policy: Policy,
+    /// The files to keep apart, if the archive consists of salvaged members.
+    damaged: Option<&'a DamagedFiles>,
+}
+
+/// The result of reading the archive once.
+struct Pass<'a> {
+    extraction: Extraction,
+    /// The files that were written. It is `None` if they must not be published.
+    tree: Option<Tree<'a>>,
+}
+
+impl<'a> ExtractionJob<'a> {
+    fn run(&self, input: ArchiveInput<'_>, secrets: &mut dyn SecretProvider) -> Result<Extraction, ExtractError> {
+        match self.read_with_originals(input, secrets)? {
+            Pass { extraction, tree: Some(tree) } => self.publish(tree, extraction),
+            Pass { extraction, tree: None } => Ok(extraction),
+        }
+    }
+
+    /// Reads the archive, and reads it again if selected hard links need members that were skipped.
+    fn read_with_originals(
+        &self,
+        ArchiveInput { archive, again }: ArchiveInput<'_>,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<Pass<'a>, ExtractError> {
+        let mut pass = self.read(archive, again, Originals::default(), secrets)?;
+        let Some(open) = again else { return Ok(pass) };
+        for _ in 1..MAX_PASSES {
+            let Some(Tree { unpacker, placement, .. }) = pass.tree.take_if(|tree| tree.placement.lacks_originals())
+            else {
+                break;
+            };
+            // The writers must have stopped before their files are removed.
+            drop(unpacker);
+            pass = self.read(open(), again, placement.into_originals(), secrets)?;
+        }
+        Ok(pass)
+    }
+
+    /// Reads the archive, and writes the selected members into the staging directory.
+    fn read(
+        &self,
+        archive: Archive,
+        again: Option<&dyn Fn() -> Archive>,
+        originals: Originals,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<Pass<'a>, ExtractError> {
+        let (inside, options) = (&self.options.inside, self.verify_options());
+        let placement = Placement::new(self.staging, self.options, originals, self.damaged);
+        let mut written = Ok(None);
+        let mut outer = read_inside(archive, inside, &options, secrets, |archive, secrets| {
+            let (read, tree) = sink::read(archive, placement, &options, secrets)?;
+            written = tree;
+            Ok(read)
+        })?;
+        let tree = written?;
+
+        let is_innermost_trusted = outer.len() > inside.len();
+        let Some(mut outcome) = outer.pop() else { unreachable!("the outermost archive always has an outcome") };
+        if let Some(open) = again.filter(|_| inside.is_empty()) {
+            self.accept_usual_padding(&mut outcome, open, secrets)?;
+        }
+        // An inner archive is no better than the archives around it.
+        outcome.findings.splice(..0, outer.iter().flat_map(errors).cloned());
+        outcome.judge(&options);
+
+        let is_acceptable = outcome.verdict == Verdict::Pass || self.policy == Policy::Salvage;
+        let tree = tree.filter(|_| is_innermost_trusted && is_acceptable);
+        if tree.is_none() && outcome.verdict == Verdict::Pass {
+            outcome.verdict = Verdict::Inconclusive;
+        }
+        Ok(Pass { extraction: Extraction { extracted: None, outcome, outer }, tree })
+    }
+
+    /// Returns the options of `veritar verify --rules none`, without digests of the members.
+    fn verify_options(&self) -> VerifyOptions {
+        VerifyOptions {
+            read: ReadOptions { hashes: HashAlgorithms::default(), salvage: false, ..self.options.read.clone() },
+            rules: find_built_in(ARCHIVE_ONLY).into_iter().cloned().collect(),
+            selection: RuleSelection::Named,
+            judged_content: self.options.checked_content.clone(),
+            ..VerifyOptions::default()
+        }
+    }
+
+    /// A long run of zeros after a tar may have replaced members, but some products always write one. Only their rule
+    /// sets know that, so in this rare case the archive is verified with all rules.
+    fn accept_usual_padding(
+        &self,
+        outcome: &mut Outcome,
+        open: &dyn Fn() -> Archive,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<(), Error> {
+        let is_padding = |finding: &Finding| finding.code == &code::TAR_ZEROS_AT_END;
+        if outcome.verdict == Verdict::Pass || !errors(outcome).all(is_padding) {
+            return Ok(());
+        }
+        let options = VerifyOptions { read: self.verify_options().read, ..VerifyOptions::default() };
+        let verified = verify(open(), &options, secrets)?;
+        if verified.findings.iter().any(|finding| is_padding(finding) && finding.severity == Severity::Info) {
+            outcome.findings.retain(|finding| !is_padding(finding));
+        }
+        Ok(())
+    }
+
+    /// Completes the tree, and makes it the target unless a selected member is missing from it.
+    fn publish(&self, tree: Tree<'_>, mut extraction: Extraction) -> Result<Extraction, ExtractError> {
+        let Tree { unpacker, placement, mut counts } = tree;
+        let mut unpacked = unpacker.finish()?;
+        counts.files = counts.files.saturating_sub(unpacked.unwritten_files);
+        // An original that was not selected has been counted as a file, and its first hard link takes its place.
+        let originals = placement.original_count().min(counts.links);
+        counts.links -= originals;
+        counts.entries = counts.entries.saturating_sub(unpacked.unwritten_files + originals);
+
+        let outcome = &mut extraction.outcome;
+        let mut errors = findings::refusals(&unpacked, self.policy);
+        errors.extend(placement.errors());
+        if counts.entries == 0 && errors.is_empty() {
+            errors.push(findings::nothing_selected(self.options));
+        }
+        let is_acceptable = errors.is_empty() || (self.policy == Policy::Salvage && counts.entries > 0);
+        findings::add_all(outcome, errors);
+        if !is_acceptable {
+            return Ok(extraction);
+        }
+
+        self.check_stop()?;
+        self.staging.publish(&mut unpacked).map_err(|error| ExtractError::writing(self.staging.target(), error))?;
+        findings::add_all(outcome, findings::warnings(&unpacked).chain(placement.warnings()));
+        extraction.extracted = Some(counts);
+        Ok(extraction)
+    }
+
+    fn check_stop(&self) -> Result<(), ExtractError> {
+        if self.options.stop.load(Ordering::Relaxed) { Err(ExtractError::Cancelled) } else { Ok(()) }
+    }
+}
+
+fn errors(outcome: &Outcome) -> impl Iterator<Item = &Finding> {
+    outcome.findings.iter().filter(|finding| finding.severity == Severity::Error)
+}

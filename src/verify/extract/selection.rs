@@ -1,0 +1,96 @@
+//! Decides which members the paths of an extraction select, and notices paths that select nothing.
+
+use std::collections::HashMap;
+
+use veritar_core::{Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped};
+
+use crate::compare::members::PathFilter;
+use crate::similar_paths::SimilarPaths;
+
+/// Suggestions are only collected for this many paths, because each costs time for every member.
+const MAX_SUGGESTED_PATHS: usize = 8;
+
+/// The number of similar paths in a message.
+const MAX_SUGGESTIONS: usize = 3;
+
+pub(super) struct Selection {
+    requests: Vec<RequestedPath>,
+    /// The indexes of the requests for each literal path. A script may pass thousands of paths.
+    literals: HashMap<Vec<u8>, Vec<usize>>,
+    /// The indexes of the requests that are also patterns.
+    patterns: Vec<(usize, PathFilter)>,
+}
+
+struct RequestedPath {
+    typed: Vec<u8>,
+    has_matched: bool,
+    similar: Option<SimilarPaths>,
+}
+
+impl Selection {
+    pub(super) fn new(paths: &[Vec<u8>]) -> Self {
+        let mut selection = Self { requests: Vec::new(), literals: HashMap::new(), patterns: Vec::new() };
+        for (index, typed) in paths.iter().enumerate() {
+            // A path may have been copied from a listing, which escapes unusual characters.
+            for spelling in std::iter::once(typed.clone()).chain(unescaped(typed)) {
+                selection.literals.entry(composed(&normalized(&spelling)).into_owned()).or_default().push(index);
+            }
+            selection.patterns.extend(as_pattern(typed).map(|pattern| (index, pattern)));
+            let similar = (index < MAX_SUGGESTED_PATHS).then(|| SimilarPaths::new(typed));
+            selection.requests.push(RequestedPath { typed: typed.clone(), has_matched: false, similar });
+        }
+        selection
+    }
+
+    /// Whether the member with the normalised `path` is selected.
+    pub(super) fn contains(&self, path: &[u8]) -> bool {
+        self.requests.is_empty() || !self.matching_requests(path).is_empty()
+    }
+
+    /// Like [`Self::contains`], but also records that the archive has this member.
+    pub(super) fn add_member(&mut self, path: &[u8]) -> bool {
+        if self.requests.is_empty() {
+            return true;
+        }
+        let matching = self.matching_requests(path);
+        for index in &matching {
+            self.requests[*index].has_matched = true;
+        }
+        for request in self.requests.iter_mut().take(MAX_SUGGESTED_PATHS).filter(|request| !request.has_matched) {
+            if let Some(similar) = &mut request.similar {
+                similar.consider(path);
+            }
+        }
+        !matching.is_empty()
+    }
+
+    fn matching_requests(&self, path: &[u8]) -> Vec<usize> {
+        let path = composed(path);
+        // The empty prefix stands for `.`, which selects everything.
+        let prefix_ends = [0].into_iter().chain(memchr::memchr_iter(b'/', &path)).chain([path.len()]);
+        let by_literal = prefix_ends.filter_map(|end| self.literals.get(&path[..end])).flatten().copied();
+        let by_pattern = self.patterns.iter().filter(|(_, pattern)| pattern.matches(&path)).map(|(index, _)| *index);
+        by_literal.chain(by_pattern).collect()
+    }
+
+    /// Returns an error for each path that has selected nothing.
+    pub(super) fn errors(&self) -> impl Iterator<Item = Finding> {
+        self.requests.iter().filter(|request| !request.has_matched).map(|request| {
+            // The path is shown as it was typed, so its backslashes are not escaped again.
+            let mut message =
+                format!("no member matches {}", escaped_message(&String::from_utf8_lossy(&request.typed)));
+            let similar = request.similar.iter().flat_map(SimilarPaths::best).take(MAX_SUGGESTIONS);
+            let suggestions: Vec<String> = similar.map(escaped_short).collect();
+            if !suggestions.is_empty() {
+                message = format!("{message}; did you mean {}?", suggestions.join(" or "));
+            }
+            Finding::new(&code::EXTRACT_NO_MATCH, Location::whole(), message)
+        })
+    }
+}
+
+/// Compiles `typed` if it has wildcards. A path that is no valid pattern can still be the name of a member.
+fn as_pattern(typed: &[u8]) -> Option<PathFilter> {
+    let text = str::from_utf8(typed).ok().filter(|text| text.contains(['*', '?', '[', '{']))?;
+    PathFilter::new(&[text.to_owned()], &[]).ok()
+}

@@ -1,0 +1,226 @@
+//! Passes each member of an archive both to the unpacker and to the checks of its content.
+
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
+
+use veritar_archive::{FileName, MemberAction, MetadataPolicy, Segment, Sink, UnpackError, UnpackOptions, Unpacker};
+use veritar_core::{Entry, KnownSecrets, SecretProvider, to_u64};
+use veritar_io::Chunk;
+
+use super::ExtractError;
+use super::placement::Placement;
+use crate::archive::Archive;
+use crate::conclusion::ReadArchive;
+use crate::error::Error;
+use crate::outcome::MemberCounts;
+use crate::reader::{ArchiveReader, GzipDecoding};
+use crate::verification::{VerifyOptions, new_verifier};
+use crate::verifier::Verifier;
+
+/// The typeflag of the label of a tar, which stands for no file.
+const VOLUME_LABEL: u8 = b'V';
+
+/// The members that have been written into the staging directory.
+pub(super) struct Tree<'a> {
+    pub(super) unpacker: Unpacker,
+    pub(super) placement: Placement<'a>,
+    pub(super) counts: MemberCounts,
+}
+
+/// The tree if the archive was read to its end and is not forged, or the error that stopped the writing.
+pub(super) type Written<'a> = Result<Option<Tree<'a>>, ExtractError>;
+
+impl<'a> Tree<'a> {
+    pub(super) fn new(placement: Placement<'a>, metadata: MetadataPolicy) -> Result<Self, UnpackError> {
+        let read = &placement.options.read;
+        let options = UnpackOptions { limits: &read.limits, threads: read.threads, metadata, makes_holes: false };
+        let mut unpacker = placement.staging.unpacker(options)?;
+        if let Some(damaged) = placement.damaged.filter(|damaged| !damaged.paths.is_empty()) {
+            // These files lack the directories whose modes protected them.
+            unpacker.reserve_directory(&placement.staging.path_in_tree(&damaged.directory), 0o700)?;
+        }
+        Ok(Self { unpacker, placement, counts: MemberCounts::default() })
+    }
+
+    /// Begins to write `entry`. Returns false if it is not selected, or is refused.
+    pub(super) fn add(&mut self, entry: &Entry<'_>) -> Result<bool, ExtractError> {
+        self.check_stop()?;
+        let destination = self.placement.place(entry);
+        self.unpacker.hold(self.placement.take_new_bytes())?;
+        let Some(destination) = destination else { return Ok(false) };
+
+        let is_added = self.unpacker.add(entry, &destination.path, &destination.link)?;
+        if is_added {
+            // The size is counted as the content arrives, because that of a single file is not known in advance.
+            self.counts.count(&Entry::new(entry.path, entry.kind));
+        }
+        Ok(is_added)
+    }
+
+    pub(super) fn write(&mut self, chunk: &Chunk) -> Result<(), ExtractError> {
+        self.check_stop()?;
+        Ok(self.unpacker.write(&chunk.bytes)?)
+    }
+
+    fn check_stop(&self) -> Result<(), ExtractError> {
+        if self.placement.options.stop.load(Ordering::Relaxed) { Err(ExtractError::Cancelled) } else { Ok(()) }
+    }
+}
+
+/// Returns the name under which a dump or database is extracted, if the archive's own name provides one.
+pub(super) fn name_of_single_file(archive_name: Option<&str>) -> Option<&[u8]> {
+    let name = FileName::new(archive_name?.as_bytes()).without_layers();
+    (!matches!(name, b"" | b"." | b"..")).then_some(name)
+}
+
+/// Reads `archive`, and writes the members that `placement` selects.
+pub(super) fn read<'a>(
+    archive: Archive,
+    placement: Placement<'a>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<(ReadArchive, Written<'a>), Error> {
+    let archive = archive.with_sidecars(&options.read)?;
+    let mut read = ReadArchive {
+        file_name: archive.file_name().map(str::to_owned),
+        modified: archive.modified(),
+        location: archive.location.clone(),
+        records: archive.records.clone(),
+        directories: archive.lists.clone(),
+        is_for_extraction: true,
+        ..ReadArchive::default()
+    };
+
+    // Writing a hole costs nothing, so its size needs no limit.
+    let mut read_options = options.read.clone();
+    read_options.limits.hole_bytes = u64::MAX;
+    let reader = ArchiveReader::open_for(archive, &read_options, secrets, GzipDecoding::Parallel)?;
+
+    let metadata = match (reader.is_single_file(), placement.options.keep_privileges) {
+        // A dump has no owner, mode or time of its own, and it usually contains private data.
+        (true, _) => MetadataPolicy::Private,
+        (false, true) => MetadataPolicy::Privileged,
+        (false, false) => MetadataPolicy::Unprivileged,
+    };
+    let mut tree = match Tree::new(placement, metadata) {
+        Ok(tree) => tree,
+        Err(error) => return Ok((read, Err(error.into()))),
+    };
+
+    // Encrypted members are extracted as they are, so nobody is asked for their passphrases.
+    let mut no_secrets = KnownSecrets::default();
+    let mut error = None;
+    let extractor = Extractor {
+        tree: &mut tree,
+        error: &mut error,
+        verifier: new_verifier(&reader, options, &mut no_secrets),
+        is_single_file: reader.is_single_file(),
+        single_file_name: name_of_single_file(read.file_name.as_deref()),
+        tar_type: None,
+        is_selected: false,
+        is_checked: false,
+        checked_hole_bytes: options.read.limits.hole_bytes,
+    };
+    let walked = reader.walk(extractor)?.try_map(|extractor| extractor.verifier.finish())?;
+    (read.read_outcome, read.verified) = walked.settle().into_parts();
+
+    let is_complete = read.verified.is_some() && read.read_outcome.is_complete();
+    Ok((read, error.map_or(Ok(is_complete.then_some(tree)), Err)))
+}
+
+struct Extractor<'r, 'a> {
+    tree: &'r mut Tree<'a>,
+    /// Receives the error that stopped the extraction.
+    error: &'r mut Option<ExtractError>,
+    verifier: Verifier<'r>,
+    is_single_file: bool,
+    single_file_name: Option<&'r [u8]>,
+    /// The typeflag of the current member, if the archive is a tar.
+    tar_type: Option<u8>,
+    /// Whether the current member will be in the target.
+    is_selected: bool,
+    /// Whether the verifier receives the current member.
+    is_checked: bool,
+    /// The size of the holes that the verifier may still receive. Unlike writing them, checking them takes time.
+    checked_hole_bytes: u64,
+}
+
+impl Extractor<'_, '_> {
+    fn stop_on_error(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
+        *self.error = result.err();
+        if self.error.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn count_content(&mut self, bytes: u64) {
+        if self.is_selected {
+            self.tree.counts.content_bytes = self.tree.counts.content_bytes.saturating_add(bytes);
+        }
+    }
+}
+
+impl Sink for Extractor<'_, '_> {
+    fn tar_type(&mut self, tar_type: u8) {
+        self.tar_type = Some(tar_type);
+    }
+
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        let added = match self.single_file_name {
+            Some(path) if self.is_single_file => self.tree.add(&Entry { path, ..entry.clone() }),
+            _ if self.tar_type == Some(VOLUME_LABEL) => Ok(false),
+            _ => self.tree.add(entry),
+        };
+        self.is_selected = matches!(added, Ok(true));
+        if self.stop_on_error(added.map(drop)).is_break() {
+            return MemberAction::Stop;
+        }
+
+        self.is_checked = self.is_selected;
+        if self.is_checked {
+            self.verifier.entry(entry);
+        } else {
+            self.verifier.count_only(entry);
+        }
+        // Other members are read too, so that a request to stop is noticed during a large one.
+        MemberAction::Read
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.excess(chunk)?;
+        if self.is_checked { self.verifier.data(chunk) } else { ControlFlow::Continue(()) }
+    }
+
+    fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.count_content(to_u64(chunk.bytes.len()));
+        let written = self.tree.write(chunk);
+        self.stop_on_error(written)
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        self.count_content(bytes);
+        if self.is_checked {
+            if let Some(left) = self.checked_hole_bytes.checked_sub(bytes) {
+                self.checked_hole_bytes = left;
+                self.verifier.hole(bytes)?;
+            } else {
+                self.is_checked = false;
+                self.verifier.end(false)?;
+            }
+        }
+        let written = self.tree.unpacker.hole(bytes).map_err(ExtractError::from);
+        self.stop_on_error(written)
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        self.tree.unpacker.end();
+        if self.is_single_file {
+            self.tree.unpacker.flush();
+        }
+        if self.is_checked { self.verifier.end(is_complete) } else { ControlFlow::Continue(()) }
+    }
+
+    fn segment(&mut self, segment: &Segment) {
+        if segment.kind == "end marker" {
+            self.tree.unpacker.flush();
+        }
+    }
+}
