@@ -71,8 +71,8 @@ pub use detect::{
     Treatment, classify, detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump, treatment,
 };
 pub use pack::{
-    ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, FileChange, PackError, PackOptions, PackSummary,
-    PathSelector, TarWriter, estimate_size, is_sqlite_file, pack, pack_all,
+    ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, DiskDirectory, DiskFile, FileChange, FileStatus,
+    PackError, PackOptions, PackSummary, PathSelector, TarWriter, estimate_size, is_sqlite_file, pack, pack_all,
 };
 pub use unpack::{
     INCOMPLETE_MARKER, MetadataPolicy, RefusalReason, RefusedMember, Staging, TargetError, UnpackError, UnpackOptions,

@@ -17,6 +17,7 @@
 mod attributes;
 mod database;
 mod database_members;
+mod disk;
 mod estimate;
 mod owners;
 mod output;
@@ -45,6 +46,7 @@ use owners::OwnerNames;
 
 pub use database::DatabaseLimits;
 pub use database::{DatabaseFile, DatabaseSnapshot, is_sqlite_file};
+pub use disk::{DiskDirectory, DiskFile, FileStatus};
 pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate_size;
 pub(crate) use owners::OwnerIds;

@@ -75,7 +75,7 @@ pub use error::AuditError;
 pub use freshness::Freshness;
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use receipts::{add_receipts, in_series, read_receipts, without_rejected};
-pub use record::{AuditedArchive, time_in_name};
+pub use record::{AuditedArchive, StatedTime, date_in, time_in_name};
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use rehearse::report::RehearsalRun;
 pub use rehearse::sandbox::missing_for_sandbox;

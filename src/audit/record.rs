@@ -100,7 +100,7 @@ pub fn time_in_name(name: &str) -> Option<Timestamp> {
 ///
 /// Ten digits inside a hexadecimal word may be part of an ID, as in `1234567890ab`, or a time, as in `db1631549510`.
 /// The two cases cannot be told apart, so such digits are used only if the name states no other time.
-pub(crate) fn date_in(name: &str) -> Option<StatedTime> {
+pub fn date_in(name: &str) -> Option<StatedTime> {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
     let epoch_outside_ids = words.filter(|word| !is_hexadecimal_id(word)).find_map(epoch_in);
     epoch_outside_ids.or_else(|| calendar_date_in(name)).or_else(|| epoch_in(name))

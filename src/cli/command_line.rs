@@ -75,10 +75,15 @@ pub(super) enum Command {
     ///
     /// Salvaging needs free space in TMPDIR, up to twice the size of the unpacked archive.
     Repair(repair::RepairArgs),
-    /// Show what changed between two archives
+    /// Compare an archive with another one, or with a directory
     ///
-    /// In place of either archive, you can give its receipt (NAME.manifest.json) or its listing. A listing is the saved
-    /// output of `veritar list --format jsonl --hash sha256`.
+    /// With two archives, veritar shows what changed between them. In place of either archive, you can give its receipt
+    /// (NAME.manifest.json) or its listing. A listing is the saved output of `veritar list --format jsonl --hash
+    /// sha256`.
+    ///
+    /// With an archive and a directory, veritar checks that the backup contains everything that it should. It names the
+    /// files that were in the directory before the backup, and that are missing from the archive or differ. Later
+    /// changes are only counted.
     Diff(diff::Diff),
     /// Find which archives contain a file, and when it changed
     ///

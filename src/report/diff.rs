@@ -163,7 +163,8 @@ fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Res
     }
 }
 
-fn write_properties(
+/// Writes the properties that differ with their old and new values, and ends the line.
+pub(crate) fn write_properties(
     out: &mut dyn Write,
     old: &ComparedMember<'_>,
     new: &ComparedMember<'_>,

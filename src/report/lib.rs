@@ -35,6 +35,7 @@
 mod archive_report;
 mod cause;
 mod diff;
+mod directory_diff;
 mod earlier;
 mod evidence;
 mod found;
@@ -58,6 +59,7 @@ mod workflow_commands;
 
 pub use archive_report::{ArchiveReport, empty_directory};
 pub use diff::{Compared, ComparedSides, DiffResult, write_diff};
+pub use directory_diff::{ComparedDirectory, Completeness, write_directory_diff};
 pub use earlier::is_report;
 pub use evidence::{Claim, SigningKey, write_intoto};
 pub use found::{FoundMember, write_found, write_found_document, write_found_lines};
@@ -65,8 +67,8 @@ pub use frame::{ListedFrame, write_frame};
 pub use github::{write_github, write_github_summary};
 pub use html::{Headline, write_html};
 pub use json::{
-    JsonLines, archive_record, frame_object, layers_document, report_document, write_diff_document, write_json,
-    write_json_pretty,
+    JsonLines, archive_record, frame_object, layers_document, report_document, write_diff_document,
+    write_directory_diff_document, write_json, write_json_pretty,
 };
 pub use junit::write_junit;
 pub use layers::write_layers;
@@ -79,7 +81,7 @@ pub use pipeline::{ReportedArchives, VerificationRun};
 pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};
 pub use prose::{TextOutput, TextWriter};
 pub use sarif::write_sarif;
-pub use schema::{diff_schema, receipt_schema, report_schema, rules_schema, schema_of};
+pub use schema::{diff_schema, directory_diff_schema, receipt_schema, report_schema, rules_schema, schema_of};
 pub use summary::Summary;
 pub use terminal::{checks_made, missing_checksums, write_problems};
 pub use text::{DIMMED, GREEN, RED, YELLOW, explain_finding, styled_verdict, write_code, write_message, write_text};

@@ -9,7 +9,7 @@ use veritar_core::code::{self, Severity};
 use veritar_probe::PROBES;
 use veritar_verify::document::{ArchiveRecord, Receipt, Report};
 
-use crate::json::DiffDocument;
+use crate::json::{DiffDocument, DirectoryDiffDocument};
 
 /// The schema of rule files, whose TOML is validated as JSON. The names of kinds, probes and codes come from the
 /// program.
@@ -45,6 +45,11 @@ pub fn receipt_schema() -> Value {
 /// The schema of the JSON document on differences.
 pub fn diff_schema() -> Value {
     schema_of::<DiffDocument<'static>>()
+}
+
+/// The schema of the JSON document on a directory and its backup.
+pub fn directory_diff_schema() -> Value {
+    schema_of::<DirectoryDiffDocument<'static>>()
 }
 
 /// The schema of a `T` as it is serialized.

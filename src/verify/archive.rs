@@ -276,7 +276,8 @@ impl Archive {
     }
 
     /// Returns the modification time of the file, in seconds since 1970.
-    pub(crate) fn modified(&self) -> Option<i64> {
+    #[doc(hidden)]
+    pub fn modified(&self) -> Option<i64> {
         match &self.input {
             Input::Path(path) => modified_time(path),
             Input::Object(object) => (**object).as_ref().ok()?.info().modified,

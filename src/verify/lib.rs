@@ -13,6 +13,7 @@
 //! | `records` | [`sidecar_records`] | Reads the receipts, checksum files and signatures next to an archive. |
 //! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
 //! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
+//! | `directory_diff` | [`compare_directory`] | Finds the files of a directory that its backup lacks. |
 //! | [`document`] | [`document::Receipt`] | Defines the JSON documents that veritar writes and reads again. |
 //! | `extract` | [`extract()`] | Extracts an archive, and publishes the files only if it is intact. |
 //! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives (feature `parity`). |
@@ -58,6 +59,7 @@ mod conclusion;
 mod content;
 mod digest;
 mod directory;
+mod directory_diff;
 pub mod document;
 mod error;
 mod extract;
@@ -102,6 +104,10 @@ pub use content::ContentCounts;
 pub use digest::{
     ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
     HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
+};
+pub use directory_diff::{
+    AbsentFiles, Alignment, ArchivedMembers, BackupStart, DirectoryCounts, DirectoryDiff, DirectoryError,
+    DirectoryOptions, FileDifference, FileState, NamedTime, StartClues, StartSource, TimeRange, compare_directory,
 };
 pub use error::{Damaged, Error};
 pub use extract::{ArchiveInput, ExtractError, ExtractOptions, Extraction, extract, extract_into, staging_for};

@@ -69,6 +69,8 @@ pub struct Progress {
     archive: OnceLock<ArchiveDigests>,
     total_bytes: OnceLock<u64>,
     members: AtomicU64,
+    /// The bytes that were read from the files of a directory, which is compared with an archive.
+    file_bytes: AtomicU64,
     is_walking: AtomicBool,
     /// Whether anyone has asked for the path of the current member. Until then, that path is not stored.
     is_watched: AtomicBool,
@@ -85,7 +87,7 @@ impl Progress {
     /// Returns the number of bytes that have been read from the archive file.
     #[must_use]
     pub fn read_bytes(&self) -> u64 {
-        self.archive.get().map_or(0, ArchiveDigests::bytes)
+        self.archive.get().map_or(0, ArchiveDigests::bytes) + self.file_bytes.load(Ordering::Relaxed)
     }
 
     /// The size of the archive file, if known.
@@ -124,6 +126,10 @@ impl Progress {
 
     pub(crate) fn start_walking(&self) {
         self.is_walking.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn add_file_bytes(&self, bytes: u64) {
+        self.file_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn add_member(&self, path: &[u8]) {

@@ -1,19 +1,24 @@
-//! `veritar diff`: compares two archives, listings or receipts.
+//! `veritar diff`: compares two archives, listings or receipts, or an archive with a directory.
 
+mod directory;
+mod since;
+
+use std::ffi::OsString;
 use std::io::Write as _;
 use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
-use veritar_core::Entry;
+use veritar_core::{Entry, code};
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
     Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
-    MemberDigester, PathFilter, Progress, Property, ReadOptions, TooManyMembers,
+    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, TimeRange, TooManyMembers,
 };
 
-use crate::cli::args::archive_path::file_parser;
+use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, options};
 use crate::cli::read::inspect::{self, ArchiveCount};
@@ -27,11 +32,13 @@ Examples:
   # Show what changed between two backups
   veritar diff monday.tar.gz tuesday.tar.gz
 
-  # Compare only the content, and skip the logs
-  veritar diff monday.tar.gz tuesday.tar.gz --content-only --exclude-member logs
+  # Find the files that a backup lacks, apart from the cache
+  veritar diff app.tar.gz /srv/app --exclude cache
 
 Exit codes: 0 no differences, 1 differences or a damaged archive, 2 usage error,
 3 not everything could be compared, 4 input or output error.";
+
+const DIRECTORY_HEADING: &str = "Comparing with a directory";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
@@ -40,10 +47,12 @@ pub(crate) struct Diff {
     /// The earlier archive, listing or receipt
     ///
     /// Either OLD or NEW can be `-` for standard input.
-    #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    #[arg(value_name = "OLD", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) old: ArchivePath,
-    /// The later archive, listing or receipt
-    #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    /// The later archive, listing or receipt, or a directory
+    ///
+    /// The directory can also be the first argument.
+    #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) new: ArchivePath,
     /// Do not compare these properties
     ///
@@ -58,18 +67,35 @@ pub(crate) struct Diff {
     /// Compare only matching members (repeatable)
     ///
     /// Patterns are written as for `veritar find`. If a pattern matches a directory, veritar compares everything below
-    /// that directory.
+    /// that directory. In a comparison with a directory, paths are relative to that directory.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) only: Vec<String>,
     /// Do not compare matching members (repeatable)
     ///
     /// Patterns are written as for `veritar find`. If a pattern matches a directory, veritar skips everything below
-    /// that directory.
-    #[arg(long = "exclude-member", alias = "exclude", value_name = "PATTERN")]
+    /// that directory. In a comparison with a directory, paths are relative to that directory. Use this option, or its
+    /// short form --exclude, for the files that the backup leaves out on purpose.
+    #[arg(long = "exclude-member", visible_alias = "exclude", value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: ReportFormat,
+    /// When the backup began
+    ///
+    /// Give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, @SECONDS since 1970, or `now`. A time
+    /// without a zone is local time. Files that changed after this time are not compared. By default, veritar takes the
+    /// time from the receipt, the file name or the modification time of the archive.
+    #[arg(long, value_name = "TIME", value_parser = since::parse, help_heading = DIRECTORY_HEADING)]
+    pub(crate) since: Option<TimeRange>,
+    /// The matching directory inside the archive
+    ///
+    /// Give `.` for the top level of the archive. By default, veritar finds this directory by comparing the names,
+    /// sizes and times of files.
+    #[arg(long, value_name = "PATH", help_heading = DIRECTORY_HEADING)]
+    pub(crate) prefix: Option<OsString>,
+    /// Skip other file systems below the directory
+    #[arg(long, help_heading = DIRECTORY_HEADING)]
+    pub(crate) one_file_system: bool,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
@@ -93,13 +119,18 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     if args.old.is_standard_input() && args.new.is_standard_input() {
         return Err(CliError::Usage("OLD and NEW cannot both be standard input".to_owned()));
     }
+    let archive_and_directory = archive_and_directory(args)?;
     let ignored = ignored(args);
     let hash = if ignored.contains(&Property::Content) { "none" } else { "sha256" };
     let options = options::read_options(&args.reading, hash, "none")?;
     let filter = PathFilter::new(&args.only, &args.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
-    let (old, new) = (Side::open(&args.old, &options)?, Side::open(&args.new, &options)?);
-    let mut reader = SideReader { args, options, secrets, exit: Exit::Pass };
+    let mut reader = SideReader { args, options, secrets, exit: Exit::Pass, last_read: ReadFacts::default() };
+    if let Some((archive, directory)) = archive_and_directory {
+        return directory::run(reader, archive, directory, &filter);
+    }
+
+    let (old, new) = (Side::open(&args.old, &reader.options)?, Side::open(&args.new, &reader.options)?);
     let (old_name, new_name) = (old.name.clone(), new.name.clone());
     let show = |compared, exit| -> Result<Exit, CliError> {
         let sides = ComparedSides { old: &old_name, new: &new_name, compared, is_damaged: exit != Exit::Pass };
@@ -128,6 +159,31 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     }
     let differences = comparison.finish(&filter);
     show(Compared::Members(&differences), reader.exit)
+}
+
+/// Returns the archive and the directory if one of the arguments is a directory, and `None` if neither is.
+fn archive_and_directory(args: &Diff) -> Result<Option<(&ArchivePath, &Path)>, CliError> {
+    let has_directory_option = args.since.is_some() || args.prefix.is_some() || args.one_file_system;
+    let (old, new) = (&args.old, &args.new);
+    let (archive, directory) = match (old.is_directory(), new.is_directory()) {
+        (false, true) => (old, new),
+        (true, false) => (new, old),
+        (true, true) => {
+            return Err(CliError::Usage(format!(
+                "{old} and {new} are both directories; give an archive for one of them, or use `diff -r`"
+            )));
+        }
+        (false, false) if has_directory_option => {
+            return Err(CliError::Usage(format!(
+                "--since, --prefix and --one-file-system need a directory, but neither {old} nor {new} is one"
+            )));
+        }
+        (false, false) => return Ok(None),
+    };
+    match directory.file() {
+        Some(directory) => Ok(Some((archive, directory))),
+        None => Err(CliError::Usage(format!("{directory} is a directory in an object store; name an archive in it"))),
+    }
 }
 
 fn ignored(args: &Diff) -> Vec<Property> {
@@ -214,6 +270,25 @@ struct SideReader<'a> {
     secrets: Secrets,
     /// The worst exit code so far.
     exit: Exit,
+    /// The facts about the archive that was read last. A listing leaves them unchanged.
+    last_read: ReadFacts,
+}
+
+/// What reading an archive has shown, apart from its members and findings.
+#[derive(Default)]
+struct ReadFacts {
+    /// The digests of the archive file. They are only computed if a sidecar file has one to compare.
+    digests: Digests,
+    /// Whether reading ended before the last member.
+    is_partial: bool,
+    lacks_end_marker: bool,
+}
+
+impl ReadFacts {
+    fn of(outcome: &ReadOutcome) -> Self {
+        let lacks_end_marker = outcome.all_findings().any(|finding| finding.code == &code::TAR_END_MISSING);
+        Self { digests: outcome.digests, is_partial: !outcome.is_complete(), lacks_end_marker }
+    }
 }
 
 impl SideReader<'_> {
@@ -236,13 +311,17 @@ impl SideReader<'_> {
             add_or_stop(member)
         })?;
         if is_too_large {
-            let limit = self.options.limits.compared_bytes;
-            output::print_error(&format!(
-                "the members need more than {limit} bytes of memory; raise the limit with `--limit compared-bytes=N`"
-            ));
+            self.print_memory_limit();
             self.exit = inspect::worse(self.exit, Exit::Inconclusive);
         }
         Ok(is_read && !is_too_large)
+    }
+
+    fn print_memory_limit(&self) {
+        let limit = self.options.limits.compared_bytes;
+        output::print_error(&format!(
+            "the members need more than {limit} bytes of memory; raise the limit with `--limit compared-bytes=N`"
+        ));
     }
 
     /// Returns the content digest of a side, computed with the algorithms in `hashes`.
@@ -304,7 +383,9 @@ impl SideReader<'_> {
         let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
         let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
         let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
-        let (exit, sink_result) = reading.report(ArchiveCount::Several)?.result();
+        let inspected = reading.report(ArchiveCount::Several)?;
+        self.last_read = inspected.archive.as_ref().map(|archive| ReadFacts::of(&archive.outcome)).unwrap_or_default();
+        let (exit, sink_result) = inspected.result();
         self.exit = inspect::worse(self.exit, exit);
         Ok(sink_result.is_some())
     }

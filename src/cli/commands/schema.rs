@@ -33,6 +33,8 @@ pub(crate) enum SchemaOf {
     Audit,
     /// The report of `diff --format json`
     Diff,
+    /// The report of `diff ARCHIVE DIRECTORY --format json`
+    DirectoryDiff,
     /// The receipt of `backup`, NAME.manifest.json
     Receipt,
     /// The report of `status --format json`
@@ -49,6 +51,7 @@ pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
         SchemaOf::Report => report_schema(),
         SchemaOf::Audit => audit_schema(),
         SchemaOf::Diff => diff_schema(),
+        SchemaOf::DirectoryDiff => veritar_report::directory_diff_schema(),
         SchemaOf::Receipt => receipt_schema(),
         SchemaOf::Status => veritar_backup::Status::schema(),
         SchemaOf::Extract => schema_of::<ExtractionReport>(),

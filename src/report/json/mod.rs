@@ -4,6 +4,7 @@
 
 mod archive;
 mod diff;
+mod directory_diff;
 mod found;
 mod frame;
 mod layers;
@@ -15,6 +16,8 @@ pub(crate) use archive::is_document;
 pub use archive::{archive_record, report_document};
 pub(crate) use diff::DiffDocument;
 pub use diff::write_diff_document;
+pub(crate) use directory_diff::DirectoryDiffDocument;
+pub use directory_diff::write_directory_diff_document;
 pub(crate) use found::write_found_line;
 pub use frame::frame_object;
 pub use layers::layers_document;

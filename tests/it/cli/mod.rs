@@ -6,6 +6,7 @@ mod completions;
 mod config;
 mod core_dumps;
 mod diff;
+mod diff_directory;
 mod find;
 mod job;
 mod many;

@@ -12,7 +12,7 @@ use std::cmp::Ordering;
 
 use veritar_core::{EntryKind, normalized};
 
-use table::MemberTable;
+pub(crate) use table::MemberTable;
 
 pub use member::{ComparedMember, Owner, Property};
 pub use path_filter::{InvalidPattern, PathFilter};

@@ -74,6 +74,11 @@ impl PathFilter {
         Ok(Self { only, ..Self::default() })
     }
 
+    /// Whether a normalised path is excluded. Nothing below such a path is selected either.
+    pub(crate) fn excludes(&self, path: &[u8]) -> bool {
+        !self.excluded.set.is_empty() && self.excluded.set.is_match_candidate(&Candidate::from_bytes(&*composed(path)))
+    }
+
     /// Whether a normalised path is selected.
     pub fn matches(&self, path: &[u8]) -> bool {
         if self.only.set.is_empty() && self.excluded.set.is_empty() {

@@ -8,7 +8,7 @@ use super::member::{ComparedMember, Owner};
 
 /// Members indexed by their path. If several have the same path, the last one wins, as it does in an extraction.
 #[derive(Debug, Default)]
-pub(super) struct MemberTable {
+pub(crate) struct MemberTable {
     records: Vec<PackedMember>,
     /// The paths and link targets of all members, concatenated.
     text: Vec<u8>,
@@ -42,7 +42,7 @@ struct PackedMember {
 
 impl MemberTable {
     /// Adds a member. Returns false if there are too many.
-    pub(super) fn insert(&mut self, member: &ComparedMember<'_>) -> bool {
+    pub(crate) fn insert(&mut self, member: &ComparedMember<'_>) -> bool {
         let Ok(index) = u32::try_from(self.records.len()) else { return false };
         let Ok(path_bytes) = u32::try_from(member.path.len()) else { return false };
         let Ok(target_bytes) = u32::try_from(member.target.len()) else { return false };
@@ -88,7 +88,7 @@ impl MemberTable {
     }
 
     /// Removes the member at `path`, if there is one.
-    pub(super) fn remove(&mut self, path: &[u8]) {
+    pub(crate) fn remove(&mut self, path: &[u8]) {
         self.mark_removed(self.find(path).map(u32::to_ne_bytes));
     }
 
@@ -99,14 +99,14 @@ impl MemberTable {
     }
 
     /// Returns the index of the member at `path`.
-    pub(super) fn find(&self, path: &[u8]) -> Option<u32> {
+    pub(crate) fn find(&self, path: &[u8]) -> Option<u32> {
         let index = u32::from_ne_bytes(self.by_path.get(self.by_path.hash(path))?);
         let record = self.records.get(index as usize)?;
         if record.is_removed { None } else { Some(index) }
     }
 
     /// Returns the member with this index.
-    pub(super) fn get(&self, index: u32) -> Option<ComparedMember<'_>> {
+    pub(crate) fn get(&self, index: u32) -> Option<ComparedMember<'_>> {
         let record = self.records.get(index as usize)?;
         let text = self.text.get(record.start..)?;
         let (path, text) = text.split_at_checked(record.path_bytes as usize)?;
@@ -130,7 +130,7 @@ impl MemberTable {
     }
 
     /// Returns the path of the member with this index.
-    pub(super) fn path(&self, index: u32) -> &[u8] {
+    pub(crate) fn path(&self, index: u32) -> &[u8] {
         let path = self.records.get(index as usize).and_then(|record| {
             let text = self.text.get(record.start..)?;
             text.get(..record.path_bytes as usize)
@@ -139,12 +139,12 @@ impl MemberTable {
     }
 
     /// Returns the indices of all members that have not been removed.
-    pub(super) fn indexes(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn indexes(&self) -> impl Iterator<Item = u32> {
         (0..).zip(&self.records).filter(|(_, record)| !record.is_removed).map(|(index, _)| index)
     }
 
     /// Returns the memory that the table uses.
-    pub(super) fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let records = self.records.len().saturating_mul(size_of::<PackedMember>());
         let owners = self.owners.len().saturating_mul(size_of::<Owner<'_>>());
         [records, self.text.len(), owners, self.owner_bytes, self.owner_indexes.held_bytes(), self.by_path.held_bytes()]
