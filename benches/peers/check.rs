@@ -4,7 +4,7 @@ use std::error::Error;
 
 use serde_json::Value;
 
-use crate::rows::{MEMBERS_ALONE, Row, Sealed, TARGET, Work, veritar};
+use crate::rows::{EXTRACTED, MEMBERS_ALONE, Row, Sealed, TARGET, Work, veritar};
 use crate::run::Job;
 use crate::store::{Input, Store};
 use crate::wrap::{BY_PATH, PASSPHRASE_FILE};
@@ -16,6 +16,9 @@ type Hashed = Vec<(String, String)>;
 pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), Box<dyn Error>> {
     if let Work::BackUp(sealed) = row.work {
         return same_backup(row, peer, sealed, store);
+    }
+    if row.work == Work::Extract {
+        return same(&extracted(&row.veritar(store), store)?, &extracted(peer, store)?);
     }
     let report = Report::of(store, row.work, row.input)?;
     let theirs = String::from_utf8(peer.output()?)?;
@@ -32,7 +35,7 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
             same(&sha256sum(&String::from_utf8(ours)?), &theirs)?;
             report.has(theirs.len())?;
         }
-        Work::BackUp(_) => {}
+        Work::BackUp(_) | Work::Extract => {}
     }
     if row.input.is_large() && row.input != Input::Large {
         store.make(Input::Large)?;
@@ -55,6 +58,16 @@ fn same_backup(row: &Row, peer: &Job<'_>, sealed: Sealed, store: &Store) -> Resu
         Ok(sha256sum(&String::from_utf8(listed)?))
     };
     same(&packed(&row.veritar(store), "veritar")?, &packed(peer, "peer")?)
+}
+
+/// Runs an extraction, and returns bsdtar's description of each file: its path, mode, owner, time and SHA-256.
+fn extracted(job: &Job<'_>, store: &Store) -> Result<Vec<String>, Box<dyn Error>> {
+    job.output()?;
+    let describe = ["bsdtar", "-cf", "-", "--format=mtree", "--options=mtree:sha256", "-C", EXTRACTED, "."];
+    let listing = String::from_utf8(Job::new(store).pipe(&describe).output()?)?;
+    let mut files: Vec<String> = listing.lines().filter(|line| line.contains("type=file")).map(str::to_owned).collect();
+    files.sort_unstable();
+    Ok(files)
 }
 
 /// Values from the JSON report of veritar.

@@ -28,6 +28,8 @@ pub(crate) enum Work {
     Judge,
     /// Packs a folder into an archive. veritar also verifies the archive while writing it.
     BackUp(Sealed),
+    /// Extracts all members, and syncs them to disk. veritar also checks the layers and the content of the members.
+    Extract,
 }
 
 /// How a new archive is written.
@@ -69,10 +71,17 @@ pub(crate) const ROWS: &[Row] = &[
     row("backup", Input::Storage, Work::BackUp(Sealed::No), 0.91),
     Row { name: "backup-cache", input: Input::Storage, work: Work::BackUp(Sealed::NoAndInCache), goal: None },
     row("backup-gpg", Input::Storage, Work::BackUp(Sealed::Yes), 0.91),
+    row("extract", Input::Large, Work::Extract, 1.0),
+    row("extract-many", Input::Many, Work::Extract, 1.0),
+    row("extract-gz", Input::Gzip, Work::Extract, 1.5),
+    row("extract-gpg", Input::Gpg, Work::Extract, 1.5),
 ];
 
 /// The folder for new backups.
 pub(crate) const TARGET: &str = "backups";
+
+/// The directory for extracted files.
+pub(crate) const EXTRACTED: &str = "extracted";
 
 /// Omits the digest of the archive itself, which the other programs do not compute.
 pub(crate) const MEMBERS_ALONE: &[&str] = &["--archive-hash", "none"];
@@ -86,6 +95,7 @@ impl Row {
             Work::MembersAndFile => &["verify", "--rules", BY_PATH],
             Work::Judge => &["verify"],
             Work::BackUp(sealed) => return back_up(store, sealed),
+            Work::Extract => return veritar(store, &["extract", "--to", EXTRACTED], self.input).into_folder(EXTRACTED),
         };
         veritar(store, work, self.input)
     }
@@ -100,11 +110,18 @@ impl Row {
             Work::Names => vec![vec!["tar", "-tf", file], vec!["bsdtar", "-tf", file]],
             Work::Members | Work::MembersAndFile => vec![mtree.to_vec()],
             Work::Judge => vec![vec!["tar", "-t"]],
+            Work::Extract => {
+                let archive = if self.input.is_encrypted() { "-" } else { file };
+                ["tar", "bsdtar"].map(|program| vec![program, "-xpf", archive, "-C", EXTRACTED]).to_vec()
+            }
         };
         lines
             .into_iter()
             .map(|line| {
-                let job = Job::new(store);
+                let mut job = Job::new(store);
+                if self.work == Work::Extract {
+                    job = job.into_folder(EXTRACTED).durable(EXTRACTED.to_owned());
+                }
                 if self.input.is_encrypted() { job.pipe(&decrypt(file)).pipe(&line) } else { job.pipe(&line) }
             })
             .collect()

@@ -20,7 +20,7 @@ pub(crate) struct Job<'a> {
     commands: Vec<Vec<String>>,
     /// A folder to empty before the start.
     target: Option<&'static str>,
-    /// An output file to sync to disk as part of the measured time.
+    /// An output file or directory to sync to disk as part of the measured time.
     durable: Option<String>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Job<'a> {
         Self { target: Some(target), ..self }
     }
 
-    /// Syncs this output file to disk at the end of each run.
+    /// Syncs this output file to disk at the end of each run. For a directory, its file system is synced.
     pub(crate) fn durable(self, file: String) -> Self {
         Self { durable: Some(file), ..self }
     }
@@ -106,7 +106,8 @@ impl<'a> Job<'a> {
             }
         }
         if let Some(file) = &self.durable {
-            std::fs::File::open(self.folder.join(file))?.sync_all()?;
+            let output = std::fs::File::open(self.folder.join(file))?;
+            if output.metadata()?.is_dir() { rustix::fs::syncfs(output)? } else { output.sync_all()? }
         }
         Ok(())
     }
@@ -168,6 +169,10 @@ impl fmt::Display for Job<'_> {
                 write!(out, " {word}")?;
             }
         }
-        self.durable.as_ref().map_or(Ok(()), |file| write!(out, "; sync {file}"))
+        match &self.durable {
+            Some(directory) if self.target == Some(directory) => write!(out, "; sync -f {directory}"),
+            Some(file) => write!(out, "; sync {file}"),
+            None => Ok(()),
+        }
     }
 }

@@ -670,7 +670,7 @@ codes! {
     VOLUME_STALE_HEADER = "volume/stale-header", Warning, Fail,
         "volume header refers to an earlier position in the archive",
         "The header of a volume says at which position the archive continues. This volume has the right number, but its header repeats an earlier position. GNU tar sometimes writes this wrong position, mostly in the pax format. During a restore, GNU tar then rejects the volume that it wrote itself.",
-        "Extract the archive with `veritar cat FIRST --volumes NEXT… | tar --extract`.";
+        "Extract the archive with `veritar extract FIRST --to DIRECTORY --volumes NEXT…`.";
     VOLUME_DOUBTFUL = "volume/doubtful", Warning, Fail,
         "files may not be consecutive parts of one archive",
         "Parts written by `split` have no headers that show their order. If the archive has no checksums either, veritar may not notice that the parts are in the wrong order.",
