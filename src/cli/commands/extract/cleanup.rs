@@ -42,6 +42,7 @@ pub(super) fn discarded_on_signal(staging: Staging, signals: &Signals) -> Watche
     WatchedStaging(staging)
 }
 
+#[expect(clippy::exit, reason = "the main thread may be blocked")]
 fn end_process(signal: u8) -> ! {
     process::exit(report_signal(signal).number().into())
 }
