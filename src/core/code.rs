@@ -822,7 +822,7 @@ codes! {
     // --- content of members ---
     PROBE_HARD_LINK = "probe/hard-link", Error, Inconclusive,
         "content of a hard link was not checked under this name",
-        "If a file has two names, tar stores its content under the first name only. The second name becomes a hard link without content. A rule asks for a check of the content under that second name, so veritar could not run the check. Only the rules for the first name were applied to the content, and they may check something else.",
+        "If a file has two names, tar stores its content under the first name only. The second name becomes a hard link without content. A rule asks for a check of the second name. veritar could not run that check, because no content is stored under the second name. Only the rules for the first name were applied to the content, and they may check something else.",
         "Create the backup with `tar --hard-dereference`, which stores the content under each name. If you expect hard links in this backup, use `--severity probe/hard-link=warning`.";
     PROBE_TOO_LARGE = "probe/too-large", Error, Inconclusive,
         "member is too large to check its content",
@@ -1026,7 +1026,7 @@ codes! {
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. Compaction deletes the old revisions up to a certain number, but this snapshot also lacks changes that compaction would have kept. The gaps can be harmless if you migrated from etcd 2 and etcd has not been compacted since. veritar cannot find every loss in this way. If the very last changes are lost, they leave no gap. The loss of an old key can also go unnoticed, if the key's last change was before the last compaction.",
+        "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. Compaction deletes the old revisions up to a certain number, but this snapshot also lacks changes that compaction would have kept. The gaps can be harmless if you migrated from etcd 2 and etcd has not been compacted since. veritar detects lost changes by looking for gaps in the revision numbers, so it can miss some losses. If the very last changes are lost, they leave no gap. The loss of an old key can also go unnoticed, if the key's last change was before the last compaction.",
         "Use another backup, or take another snapshot if the running etcd still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
@@ -1038,7 +1038,7 @@ codes! {
         "For CORRUPT, use an earlier backup. For NOSPACE, compact and defragment etcd, run `etcdctl alarm disarm`, and take another snapshot.";
     ETCD_INCONSISTENT = "etcd/inconsistent", Error, Fail,
         "etcd snapshot is inconsistent",
-        "The database in this snapshot was damaged or changed, because etcd never writes a database like it. After a restore, etcd will fail to start or will lack data. The snapshot can have a correct digest despite this finding, if the database was already damaged when the digest was computed.",
+        "The database in this snapshot is in a state that etcd never writes. It must therefore have been damaged or changed. After a restore, etcd will fail to start or will lack data. The snapshot can have a correct digest despite this finding, if the database was already damaged when the digest was computed.",
         "Use another backup, or take another snapshot. Check the disk of the etcd server for errors.";
     CHECKSUM_MISMATCH = "checksum/mismatch", Error, Fail,
         "file does not match its checksum",
@@ -1266,7 +1266,7 @@ codes! {
         "If the name of a member contains the time, add a `[[capture]]` rule to the rule file to extract that time. Give the extracted value a name, such as `taken`, and set `max-age.time` to that name. Alternatively, remove `max-age` from the rule file.";
     RULE_SHRUNK = "rule/shrunk", Error, Fail,
         "archive is much smaller than the previous one",
-        "Data rarely shrinks between two backups, so some data is probably missing. By default, veritar only warns if an archive is less than half as large as the previous one. A rule file can set its own threshold with `min-size-ratio`. The finding is then an error. For example, with `min-size-ratio = 0.8`, an archive fails if it has less than 80% of the previous size.",
+        "Data rarely shrinks between two backups, so some data is probably missing. The severity depends on whether the rule file sets a threshold with `min-size-ratio`. Without that setting, the threshold is half of the previous size, and the finding is a warning. With that setting, the finding is an error. For example, with `min-size-ratio = 0.8`, an archive fails if it has less than 80% of the previous size.",
         "Compare the two archives with `veritar diff`. If the smaller size is correct, use `--severity rule/shrunk=warning` for this run. Alternatively, use `--previous` to choose a different archive for the comparison.";
     // --- private keys ---
     KEY_EMPTY = "key/empty", Error, Fail,
@@ -1320,7 +1320,7 @@ codes! {
         "Take the certificate from another copy, or get it from a running server with `openssl s_client -showcerts`.";
     CERTIFICATE_SIGNATURE = "certificate/signature", Error, Fail,
         "invalid certificate signature",
-        "Normally, this means that the certificate was changed after it was signed, so clients will reject it. However, a CA can replace its key, and a signature made with the old key does not match the new key. If veritar cannot rule out this cause, the finding is a warning. The finding is only a note for the CA's own new certificate, if the CA signed it with the old key. `docker swarm ca --rotate` creates a certificate of this kind.",
+        "Normally, this means that the certificate was changed after it was signed, so clients will reject it. However, a CA can replace its key, and a signature made with the old key does not match the new key. If veritar cannot rule out this cause, the finding is a warning. A CA may also sign its own new certificate with its old key. In that case, the finding is only a note. `docker swarm ca --rotate` creates a certificate of this kind.",
         "Get another copy of the certificate, and compare the two copies.";
     CERTIFICATE_EXPIRED = "certificate/expired", Error, Fail,
         "certificate is expired",

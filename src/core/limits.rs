@@ -135,20 +135,22 @@ limits! {
     openpgp_chunk_bytes: "openpgp-chunk-bytes" = 64 * MIB;
     /// Maximum compression ratio. By default, each compressed byte may expand to 1,000 bytes. 0 means no limit.
     ratio: "ratio" = 1_000;
-    /// Number of bytes by which one compression layer may exceed `ratio`. For example, with the defaults, a layer of 1
-    /// MiB may expand to 1,000 MiB plus 1 GiB. For this limit, 32 zeros count as one byte. The default therefore allows
-    /// 32 GiB of zeros.
+    /// Number of extra bytes that one compression layer may produce, in addition to what `ratio` allows. For example,
+    /// with the defaults, a layer of 1 MiB may expand to 1,000 MiB plus 1 GiB. For this limit, 32 zeros count as one
+    /// byte. The default therefore allows 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
     /// Number of bytes to which the inner archives and image layers of a file may expand in total, however small the
-    /// file is. Each byte that veritar reads from the file allows `ratio` more bytes. If `ratio-after-bytes` is higher
-    /// than `budget-bytes`, veritar uses the higher value here too.
+    /// file is. For each byte that veritar reads from the file, the allowance grows by the value of `ratio`, which is
+    /// 1,000 bytes by default. If `ratio-after-bytes` is higher than `budget-bytes`, veritar uses the higher value here
+    /// too.
     budget_bytes: "budget-bytes" = 2 * GIB;
     /// Number of inner archives that veritar may open in a file, however small the file is. For every 4 bytes that
     /// veritar reads from the file, it may open one more. Compressed members and image layers also count as inner
     /// archives here.
     inner_archives: "inner-archives" = 25_000;
-    /// Amount of temporary data that veritar may store while it salvages a file, however small the file is. Each byte
-    /// of the file allows `ratio` more bytes. The data in memory and the files in `TMPDIR` count together.
+    /// Amount of temporary data that veritar may store while it salvages a file, however small the file is. For each
+    /// byte of the file, the allowance grows by the value of `ratio`. The data in memory and the files in `TMPDIR`
+    /// count together.
     temporary_bytes: "temporary-bytes" = GIB;
     /// Number of bytes that veritar may decode while it searches a damaged file for readable data. Failed attempts
     /// count too. Each byte of the file allows 64 more bytes. The allowance also grows whenever veritar finds a piece

@@ -38,7 +38,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             - Each volume has the SHA-1 that its manifest states",
     settings: &[(
         "check",
-        "`files` replaces the two checks above with a different one. The reference rule then checks only that the \
+        "with the value `files`, the reference rule skips the two checks above. It then checks only that the \
          newest chain contains at least one backed-up file",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),

@@ -76,7 +76,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             "size",
             "pointer to the size in bytes of the item that the document describes. This setting needs `defines`. For \
              example, the document `{\"id\": \"logo\", \"bytes\": 512}` describes a stored file. Set `defines` to \
-             `/id`, and `size` to `/bytes`. If a reference to `logo` also states a size, that size must be 512",
+             `/id`, and `size` to `/bytes`. Another document may refer to `logo` and give its expected size (see \
+             `refers-size` below). That size must then be 512",
         ),
         (
             "refers",

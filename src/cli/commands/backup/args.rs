@@ -121,8 +121,8 @@ pub(super) struct CommonArgs {
     /// File name of the archive, without extension
     ///
     /// By default, the name consists of the product, version, host and time. If you choose the name, use a different
-    /// one for every run, because veritar never overwrites an archive. To give all runs a common name, use --series
-    /// instead.
+    /// one for every run, because veritar never overwrites an archive. To group the archives of all runs into one
+    /// series, use --series.
     #[arg(long = "archive-name", alias = "name", value_name = "NAME")]
     #[arg(hide_short_help = true)]
     pub(super) name: Option<String>,

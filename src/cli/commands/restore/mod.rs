@@ -66,7 +66,7 @@ pub(crate) struct RestoreArgs {
     /// By default, every part that has a backup is restored.
     #[arg(long, value_name = "PARTS", value_delimiter = ',')]
     parts: Vec<PartName>,
-    /// Directory for the plan and for downloads
+    /// Directory for the saved restore steps and for downloads
     ///
     /// veritar saves the steps of the restore here, so that it can continue after an interruption. It also downloads
     /// archives from object stores to this directory. veritar deletes the directory when the restore is complete.
