@@ -621,7 +621,7 @@ codes! {
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. If no rules match the archive, this finding is normally an error, even with `--allow-unknown`. With `--rules none`, it is only a warning.",
+        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. The warning usually becomes an error if veritar does not recognise which product made the backup. For example, a tar of empty directories fails, even with `--allow-unknown`. The same tar passes with a warning if you use `--rules none` to check only for damage.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
@@ -727,7 +727,7 @@ codes! {
         "No action is needed for a full system backup. For any other backup, remove the setuid and setgid bits, or extract the files without their stored permissions.";
     ENTRY_OPEN = "entry/world-writable", Warning, Fail,
         "world-writable files or directories",
-        "After a restore, any user can change these files. veritar does not report directories that have the sticky bit, as `/tmp` does.",
+        "After a restore, any user can change these files. veritar does not report directories with the sticky bit, such as `/tmp`.",
         "Restrict the permissions after the restore, and find out who changed the original permissions.";
     ENTRY_ODD_NAME = "entry/odd-name", Warning, Fail,
         "misleading name",
@@ -760,7 +760,7 @@ codes! {
         "A different rule set might give a different verdict.",
         "To choose the rule set yourself, use `--rules ID`.";
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
-        "the rules of a second product find errors in the same members",
+        "archive also looks like the backup of a second product, and fails that product's rules",
         "The archive must pass the rules of every product that veritar recognises in it. This protects against a disguise. Suppose that someone adds a file to a bad backup, and that this file is typical of another product with less strict rules. If veritar applied only that other product's rules, the bad backup might pass.",
         "Review the errors that the second product's rules found. If the archive is a backup of only one product, choose that product's rule set with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
@@ -1026,7 +1026,7 @@ codes! {
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. Compaction deletes the old revisions up to a certain number, but this snapshot also lacks changes that compaction would have kept. The gaps can be harmless if you migrated from etcd 2 and etcd has not been compacted since. veritar detects lost changes by looking for gaps in the revision numbers, so it can miss some losses. If the very last changes are lost, they leave no gap. The loss of an old key can also go unnoticed, if the key's last change was before the last compaction.",
+        "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. This snapshot has a gap in its revisions. For example, it contains revisions 100 and 102, but not 101. etcd deletes old revisions during compaction, but the missing revision is too recent for that. A gap can be harmless if you migrated from etcd 2 and etcd has not been compacted since.",
         "Use another backup, or take another snapshot if the running etcd still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",
@@ -1198,7 +1198,7 @@ codes! {
         "Get an intact copy, or back up the repository again.";
     GIT_OBJECT = "git/missing-object", Error, Fail,
         "Git bundle lacks objects",
-        "Git will refuse to clone from the bundle, although `git bundle verify` may pass. The bundle may have been made from an incomplete clone, such as `git clone --depth` or `git clone --filter` creates. Another possible cause is damage to the bundle's header, which has no checksum.",
+        "Git will refuse to clone from the bundle, although `git bundle verify` may pass. The bundle may have been made from an incomplete clone. `git clone --depth` and `git clone --filter` create incomplete clones. Another possible cause is damage to the bundle's header, which has no checksum.",
         "Get an intact copy, or back up the repository again. Make the bundle from the repository on the server, or from a clone made with `git clone --mirror`.";
     GIT_INCREMENTAL = "git/incremental-bundle", Warning, Fail,
         "Git bundle is incremental",
@@ -1214,7 +1214,7 @@ codes! {
         "If the item still exists on the original system, run the backup again. If it is gone there too, recreate the item or remove the reference.";
     REFERENCE_INCOMPLETE = "reference/incomplete", Error, Fail,
         "referenced item is incomplete",
-        "A member refers to an item that is in the archive, but cannot be used because part of it is missing. For example, a tag refers to an image that lacks a layer. Another example is a multi-platform image where the images for all platforms are missing. Other findings list the missing parts.",
+        "A member refers to an item that is in the archive, but cannot be used because part of it is missing. For example, a tag refers to an image that lacks a layer. Another example is an image that lists several platforms, but has no data for any of them. Other findings list the missing parts.",
         "Push the image again, then run the backup again.";
     REFERENCE_DUPLICATE = "reference/duplicate", Warning, Fail,
         "two members have the same key",
@@ -1352,7 +1352,7 @@ codes! {
         "Compare the file with another copy. If the file contains a private key, treat the key as disclosed.";
     CERTIFICATE_NO_AUTHORITY = "certificate/no-authority", Error, Fail,
         "certificate is not a CA certificate",
-        "Only a CA certificate may be used to issue other certificates. This file should contain one, but contains the certificate of a server or user. After a restore, clients will reject all certificates that the product issues with this certificate as its CA.",
+        "Only a CA certificate may be used to issue other certificates. This file should contain one, but contains the certificate of a server or user. For example, someone may have copied a server's certificate over the CA's certificate. The restored product will then act as a CA without a valid CA certificate. Clients will reject every certificate that the product issues.",
         "Compare the files with those on the node, then run the backup again.";
     CERTIFICATE_KEY_MISMATCH = "certificate/key-mismatch", Error, Fail,
         "private key does not match the certificate",

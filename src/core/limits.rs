@@ -139,18 +139,16 @@ limits! {
     /// with the defaults, a layer of 1 MiB may expand to 1,000 MiB plus 1 GiB. For this limit, 32 zeros count as one
     /// byte. The default therefore allows 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Number of bytes to which the inner archives and image layers of a file may expand in total, however small the
-    /// file is. For each byte that veritar reads from the file, the allowance grows by the value of `ratio`, which is
-    /// 1,000 bytes by default. If `ratio-after-bytes` is higher than `budget-bytes`, veritar uses the higher value here
-    /// too.
+    /// Limits the total decompressed size of the inner archives and image layers in a file. For example, a file of 10
+    /// MiB is allowed about 12 GiB by default. Of these, 2 GiB come from this limit, and are the same for every file.
+    /// The rest is the 10 MiB that veritar has read, multiplied by `ratio`. If `ratio-after-bytes` is higher than
+    /// `budget-bytes`, veritar uses the higher value here too.
     budget_bytes: "budget-bytes" = 2 * GIB;
-    /// Number of inner archives that veritar may open in a file, however small the file is. For every 4 bytes that
-    /// veritar reads from the file, it may open one more. Compressed members and image layers also count as inner
-    /// archives here.
+    /// Limits the number of inner archives in a file. veritar may open this many, plus one for every 4 bytes that it
+    /// reads from the file. Compressed members and image layers also count as inner archives here.
     inner_archives: "inner-archives" = 25_000;
-    /// Amount of temporary data that veritar may store while it salvages a file, however small the file is. For each
-    /// byte of the file, the allowance grows by the value of `ratio`. The data in memory and the files in `TMPDIR`
-    /// count together.
+    /// Limits the temporary data that veritar stores while it salvages a file. veritar may store this amount, plus the
+    /// size of the file multiplied by `ratio`. The data in memory and the files in `TMPDIR` count together.
     temporary_bytes: "temporary-bytes" = GIB;
     /// Number of bytes that veritar may decode while it searches a damaged file for readable data. Failed attempts
     /// count too. Each byte of the file allows 64 more bytes. The allowance also grows whenever veritar finds a piece
@@ -193,9 +191,9 @@ limits! {
     /// size that etcd recommends. Pages also contain links to other pages. The total number of these links is limited
     /// to eight times `bbolt-pages`.
     bbolt_pages: "bbolt-pages" = 4 * MIB;
-    /// Maximum number of pages that may overlap at one place in a bbolt database. Some overlap is normal. When bbolt
-    /// frees a large page, the old header of that page stays in the file. bbolt may then write new pages into the space
-    /// that the old header still describes.
+    /// Maximum number of pages that may overlap at one place in a bbolt database. Some overlap is normal. For example,
+    /// bbolt frees a large page, and later writes a new page into the second half of that space. The header of the
+    /// large page is still in the file and gives the old length, so the two pages seem to overlap.
     bbolt_overlaps: "bbolt-overlaps" = 64;
     /// Maximum number of pages that are checked in an SQLite database. Each page takes about 60 bytes of memory. With 4
     /// KiB pages, the default is enough for a database of 64 GiB.

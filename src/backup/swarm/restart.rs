@@ -24,7 +24,7 @@ use crate::error::BackupError;
 use crate::known_errors::find_line;
 use crate::run::Command;
 
-/// The time limit for all attempts together, as a multiple of the limit for one attempt.
+/// The time limit for all attempts together, as a multiple of the limit for one attempt (`--stall-timeout`).
 const TOTAL_TIMEOUT_FACTOR: u32 = 5;
 
 /// The number of steps in one attempt, each of which can take as long as the start timeout.

@@ -2,6 +2,9 @@
 //! and numbers its changes from 0. Gaps are only legitimate after a compaction, which removes old changes up to a given
 //! revision.
 //!
+//! Two kinds of loss go unnoticed. If the very last changes are lost, they leave no gap. If a key was last changed
+//! before the last compaction, its loss leaves a gap that looks legitimate.
+//!
 //! A *bucket* is a table of etcd's bbolt database. While a page streams past, its bucket is still unknown. So the keys
 //! of every page are summarised in the same way, and the summary also covers what the bucket `alarm` needs.
 

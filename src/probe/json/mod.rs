@@ -74,10 +74,13 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ),
         (
             "size",
-            "pointer to the size in bytes of the item that the document describes. This setting needs `defines`. For \
-             example, the document `{\"id\": \"logo\", \"bytes\": 512}` describes a stored file. Set `defines` to \
-             `/id`, and `size` to `/bytes`. Another document may refer to `logo` and give its expected size (see \
-             `refers-size` below). That size must then be 512",
+            "pointer to a size in bytes. Use this setting, together with `defines`, to check that two documents state \
+             the same size. For example:\n\
+             - One document contains `{\"id\": \"logo\", \"bytes\": 512}`. Give it the settings `defines = [\"/id\"]` \
+             and `size = \"/bytes\"`\n\
+             - A second document contains `{\"image\": \"logo\", \"length\": 500}`. Give it the settings \
+             `refers = [\"/image\"]` and `refers-size = \"/length\"`\n\
+             - The `[[reference]]` rule then reports a wrong size for `logo`, because 500 is not 512",
         ),
         (
             "refers",
@@ -99,9 +102,10 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ),
         (
             "unless",
-            "pointers to values that make a reference optional. For example, with `/deleted`, the referenced member \
-             may be missing if `deleted` is true. Null, false and empty values count as false, and all other values \
-             count as true. Write these pointers in the same way as the pointer in `refers-size`",
+            "pointers to values that make a reference optional. For example, with `/deleted`, an order that contains \
+             `\"deleted\": true` may refer to a customer that does not exist. Null, false and empty values count as \
+             false, and all other values count as true. Write these pointers in the same way as the pointer in \
+             `refers-size`",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),

@@ -47,7 +47,7 @@ error.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Show no progress, and no output without a match").long_help(None)))]
+#[command(mut_arg("quiet", |quiet| quiet.help("Hide progress, and stay silent if nothing matches").long_help(None)))]
 pub(crate) struct FindArgs {
     /// Name or path of the member, which may contain wildcards
     ///
