@@ -621,7 +621,7 @@ codes! {
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
-        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. The warning usually becomes an error if veritar does not recognise which product made the backup. For example, a tar of empty directories fails, even with `--allow-unknown`. The same tar passes with a warning if you use `--rules none` to check only for damage.",
+        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. This finding can also be an error. For example, a tar that contains only empty directories fails, even with `--allow-unknown`. The same tar passes with a warning if you use `--rules none` to check only for damage.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---
@@ -858,7 +858,7 @@ codes! {
         "Find out what changed the file, then run the backup again.";
     RAFT_ENTRIES_MISSING = "raft/entries-missing", Error, Fail,
         "committed Raft log entries are missing",
-        "The log says up to which entry the managers have committed (agreed on) the changes. The log ends before that entry, so its end is missing. Docker will refuse to start.",
+        "The log records the number of the last committed entry, which is the last change that the managers agreed on. The log ends before that entry, so its end is missing. Docker will refuse to start.",
         "Run the backup again with Docker stopped.";
     RAFT_WRONG_NAME = "raft/wrong-name", Error, Fail,
         "Raft file has the wrong name",
@@ -1026,7 +1026,7 @@ codes! {
         "Find out what was stored under the snapshot's name.";
     ETCD_REVISIONS = "etcd/missing-revisions", Error, Fail,
         "etcd snapshot lacks revisions",
-        "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. This snapshot has a gap in its revisions. For example, it contains revisions 100 and 102, but not 101. etcd deletes old revisions during compaction, but the missing revision is too recent for that. A gap can be harmless if you migrated from etcd 2 and etcd has not been compacted since.",
+        "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. This snapshot has a gap in its revisions. For example, it contains revisions 100 and 102, but not 101. A gap can be harmless if you migrated from etcd 2 and etcd has not been compacted since.",
         "Use another backup, or take another snapshot if the running etcd still has the keys.";
     ETCD_FEW_KEYS = "etcd/few-keys", Error, Fail,
         "etcd snapshot has too few keys",

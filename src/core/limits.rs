@@ -139,10 +139,11 @@ limits! {
     /// with the defaults, a layer of 1 MiB may expand to 1,000 MiB plus 1 GiB. For this limit, 32 zeros count as one
     /// byte. The default therefore allows 32 GiB of zeros.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
-    /// Limits the total decompressed size of the inner archives and image layers in a file. For example, a file of 10
-    /// MiB is allowed about 12 GiB by default. Of these, 2 GiB come from this limit, and are the same for every file.
-    /// The rest is the 10 MiB that veritar has read, multiplied by `ratio`. If `ratio-after-bytes` is higher than
-    /// `budget-bytes`, veritar uses the higher value here too.
+    /// Limits the total decompressed size of the inner archives and image layers in a file. Every file is allowed this
+    /// amount, and a larger file is allowed more. With the defaults, the allowance is 2 GiB, plus 1,000 MiB for each
+    /// MiB that veritar has read from the file. For example, a file of 10 MiB is allowed about 12 GiB. The factor of
+    /// 1,000 is the value of `ratio`. If `ratio-after-bytes` is higher than `budget-bytes`, veritar uses the higher
+    /// value here too.
     budget_bytes: "budget-bytes" = 2 * GIB;
     /// Limits the number of inner archives in a file. veritar may open this many, plus one for every 4 bytes that it
     /// reads from the file. Compressed members and image layers also count as inner archives here.

@@ -38,8 +38,9 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             - Each volume has the SHA-1 that its manifest states",
     settings: &[(
         "check",
-        "with the value `files`, the reference rule skips the two checks above. It then checks only that the \
-         newest chain contains at least one backed-up file",
+        "set this to `files` to look for an empty backup instead of making the two checks above. For example, if the \
+         source disk was never mounted, the newest chain may be complete but contain no backed-up files. This check \
+         also needs a reference rule",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))

@@ -104,8 +104,8 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             "unless",
             "pointers to values that make a reference optional. For example, with `/deleted`, an order that contains \
              `\"deleted\": true` may refer to a customer that does not exist. Null, false and empty values count as \
-             false, and all other values count as true. Write these pointers in the same way as the pointer in \
-             `refers-size`",
+             false, and all other values count as true. If `refers` has a `*`, write only the part after the last \
+             `*`. For example, if `refers` is `/orders/*/customer`, write `/deleted` to mean `/orders/*/deleted`",
         ),
     ],
     check_settings: |settings| Query::new(settings).map(drop),

@@ -104,6 +104,8 @@ impl<F: NewFile> RepairJob<'_, F> {
         let parity = parity.with_threads(options.threads).with_limits(&options.limits);
         (self.request.progress)("comparing the archive with its PAR2 files");
 
+        // An intact archive needs no PAR2 files, so any that differ from it are stale. The archive is intact if it has
+        // the recorded digest. If no digest is recorded, it is intact if it passes its own checksums.
         let passes_own_checks =
             check.is_verified() && check.damage.is_empty() && check.unexplained_bytes().next().is_none();
         if passes_own_checks || DigestMatch::of(&*self.file, records) == DigestMatch::Same {

@@ -105,8 +105,8 @@ pub(super) struct CommonArgs {
     pub(super) to: Target,
     /// Refuse to run unless this directory is mounted
     ///
-    /// Give the mount point of the disk that the directory of --to is on. If that disk is not mounted, the backup fails
-    /// instead of being written to the wrong disk.
+    /// Give the mount point of the disk that holds the target directory (--to). If that disk is not mounted, the backup
+    /// fails instead of being written to the wrong disk.
     #[arg(long, value_name = "DIRECTORY", help_heading = "Publishing")]
     #[arg(hide_short_help = true)]
     pub(super) require_mount: Option<PathBuf>,
