@@ -651,7 +651,7 @@ codes! {
         "Keep a digest of the archive, or compress it in a format that has a checksum, such as gzip.";
     CPIO_FURTHER_ARCHIVE = "cpio/further-archive", Info, Fail,
         "another cpio archive follows",
-        "The file contains several cpio archives in a row. veritar reads all of them, but cpio programs extract only the first. Several archives are normal in an initramfs (a Linux boot image), because Linux reads all of them too. An initramfs never uses the cpio variants `binary` and `odc`. In these variants, the finding is a warning, because a restore would probably miss the later archives.",
+        "The file contains several cpio archives in a row. veritar reads all of them, but cpio programs extract only the first. Several archives are normal in an initramfs (a Linux boot image), because Linux reads all of them too. A file in the cpio variant `binary` or `odc` cannot be an initramfs. It will probably be restored with a cpio program, which misses the later archives. For these two variants, the finding is therefore a warning.",
         "If the file is an initramfs, no action is needed. If it is not, split it at the reported offset, and extract each part separately.";
     CPIO_ZEROS = "cpio/zeros", Warning, Fail,
         "long run of zeros between or after cpio archives",

@@ -142,8 +142,8 @@ limits! {
     /// Limits the total decompressed size of the inner archives and image layers in a file. Every file is allowed this
     /// amount, and a larger file is allowed more. With the defaults, the allowance is 2 GiB, plus 1,000 MiB for each
     /// MiB that veritar has read from the file. For example, a file of 10 MiB is allowed about 12 GiB. The factor of
-    /// 1,000 is the value of `ratio`. If `ratio-after-bytes` is higher than `budget-bytes`, veritar uses the higher
-    /// value here too.
+    /// 1,000 is the value of `ratio`. If you set `ratio-after-bytes` higher than `budget-bytes`, veritar raises
+    /// `budget-bytes` to the same value.
     budget_bytes: "budget-bytes" = 2 * GIB;
     /// Limits the number of inner archives in a file. veritar may open this many, plus one for every 4 bytes that it
     /// reads from the file. Compressed members and image layers also count as inner archives here.
@@ -201,8 +201,8 @@ limits! {
     sqlite_pages: "sqlite-pages" = 16 * MIB;
     /// Maximum memory for applying SQLite logs to their databases. veritar keeps the changed pages of each log in
     /// memory. A log is normally no larger than 4 MiB. In an archive, a database and its log are separate members.
-    /// Whichever of the two comes first also stays in memory until veritar has read the second. If `probe-bytes` is
-    /// higher than `sqlite-log-bytes`, veritar uses the higher value here too.
+    /// Whichever of the two comes first also stays in memory until veritar has read the second. If you set
+    /// `probe-bytes` higher than `sqlite-log-bytes`, veritar raises `sqlite-log-bytes` to the same value.
     sqlite_log_bytes: "sqlite-log-bytes" = 256 * MIB;
     /// Maximum number of names and references that veritar remembers. For example, the manifest of an image refers to
     /// image layers by their names. veritar compares the references with the names to find missing members. Each name

@@ -41,9 +41,8 @@ pub(crate) struct Audit {
     /// A part is a component of the cluster that has its own backup. Separate several parts with commas, as in
     /// swarm,ucp.
     ///
-    /// By default, veritar requires every part for which it finds a backup. It also requires the parts that those
-    /// depend on: ucp needs swarm, dtr needs ucp, and images need dtr. The dtr part also needs its images. For example,
-    /// a ucp backup makes swarm and ucp required, and a dtr backup makes all four parts required.
+    /// By default, veritar requires every part for which it finds a backup. A ucp backup also makes swarm required,
+    /// because UCP depends on Swarm. A dtr backup, or a backup of DTR's images, makes all four parts required.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = "Requirements", hide_short_help = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]

@@ -208,8 +208,9 @@ pub(crate) struct CheckArgs {
     pub(crate) hash: Option<String>,
     /// Digests to compute for the archive file [default: same as --hash]
     ///
-    /// veritar normally hashes both the archive file and each member in it. For a tar that is neither compressed nor
-    /// encrypted, `none` therefore halves the time spent on hashing.
+    /// veritar normally hashes both the archive file and each member in it. With `--archive-hash none`, veritar skips
+    /// the digest of the archive file. For a tar that is neither compressed nor encrypted, skipping that digest halves
+    /// the time spent on hashing.
     #[arg(long, value_name = "NAMES", env = "VERITAR_ARCHIVE_HASH", help_heading = "Checks", hide_short_help = true)]
     pub(crate) archive_hash: Option<String>,
     /// Fail on findings of this severity or higher [default: error]

@@ -38,9 +38,9 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             - Each volume has the SHA-1 that its manifest states",
     settings: &[(
         "check",
-        "set this to `files` to look for an empty backup instead of making the two checks above. For example, if the \
-         source disk was never mounted, the newest chain may be complete but contain no backed-up files. This check \
-         also needs a reference rule",
+        "with the value `files`, the probe checks that the newest chain contains at least one backed-up file. The \
+         probe then skips the two checks above. A chain can be complete but empty, for example if the source disk was \
+         never mounted. The check for backed-up files also needs a reference rule",
     )],
     check_settings: |settings| has_word(settings, "check", "files").map(drop),
     ..ProbeKind::new(|input| Box::new(DuplicityProbe::new(input)))

@@ -19,7 +19,7 @@ use crate::result::ProbeResult;
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-control",
     about: "verifies the checksum of PostgreSQL's control file, `global/pg_control`. In the backup of a stopped \
-            server, the probe also reads from this file which part of the write-ahead log (WAL) the server needs at \
+            server, the control file also says which part of the write-ahead log (WAL) the server needs at \
             startup. A `[[checksums]]` rule then checks that the archive contains that part of the WAL",
     facts: &[
         ("state", "`shut-down` if the server was stopped when the file was copied, otherwise `running`"),
