@@ -1,11 +1,11 @@
-//! Builds the shell commands that decrypt, decompress and unpack an archive.
+//! Builds the shell commands that extract an archive, or pass its decoded tar to a product.
 //!
 //! A *layer* is one level of compression or encryption around the tar. Docker's *data root* is the directory in which
 //! it keeps its state, usually `/var/lib/docker`.
 
 use std::fmt;
 
-use veritar_core::shell_quoted;
+use veritar_core::{code, shell_quoted};
 use veritar_verify::document::{ArchiveRecord, Layer};
 
 use super::download;
@@ -22,24 +22,43 @@ pub(super) fn needs_secret_key(archive: &ArchiveRecord) -> bool {
     archive.layers.iter().any(is_for_public_keys_only)
 }
 
+/// Returns whether veritar reads the archive only with `--allow-unauthenticated`. Such an archive is part of a restore
+/// only if the user has given that option to the audit.
+pub(super) fn is_unauthenticated(archive: &ArchiveRecord) -> bool {
+    archive.findings.iter().any(|finding| finding.code == code::OPENPGP_NO_INTEGRITY.id)
+}
+
+/// Returns the options with which veritar decrypts the archive. There are none if it is not encrypted.
+fn decryption_options(archive: &ArchiveRecord) -> Vec<&str> {
+    let mut options = Vec::new();
+    if needs_passphrase(archive) {
+        options.push("--passphrase-file passphrase");
+    }
+    if needs_secret_key(archive) {
+        options.push("--secret-key secret-key");
+    }
+    // If the audit knows the options that opened the archive, the restore uses the same ones.
+    if let Some(known) = archive.opened_with.as_ref().filter(|_| !options.is_empty()) {
+        options = vec![&*known.decrypt];
+    }
+    if is_unauthenticated(archive) {
+        options.push("--allow-unauthenticated");
+    }
+    options
+}
+
 /// Returns a pipeline that passes the decoded tar in `archive` to the standard input of `consumer`.
 ///
-/// The file is opened by redirection, because tar would treat a name with a colon as a remote host, and a name with a
-/// leading dash as an option.
+/// The file is opened by redirection, so that no program interprets its name.
 pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let file = shell_quoted(&download::local_path(archive));
-    // If the audit knows the options that opened the archive, the restore uses the same ones.
-    let veritar_cat = archive.opened_with.as_ref().map(|options| format!("veritar cat - {}", options.decrypt));
-    let decoders: Vec<&str> = match &veritar_cat {
-        Some(veritar_cat) if needs_passphrase(archive) || needs_secret_key(archive) => vec![veritar_cat],
-        _ if archive.layers.iter().any(is_unsupported_by_gpg) => {
-            if needs_passphrase(archive) {
-                vec!["veritar cat - --passphrase-file passphrase"]
-            } else {
-                vec!["veritar cat - --secret-key secret-key"]
-            }
-        }
-        _ => archive.layers.iter().filter_map(decoder).collect(),
+    let options = decryption_options(archive);
+    let veritar_cat = format!("veritar cat - {}", options.join(" "));
+    let has_known_secrets = archive.opened_with.is_some() && !options.is_empty();
+    let decoders: Vec<&str> = if has_known_secrets || archive.layers.iter().any(is_unsupported_by_gpg) {
+        vec![&veritar_cat]
+    } else {
+        archive.layers.iter().filter_map(decoder).collect()
     };
     match &decoders[..] {
         [] => format!("{consumer} < {file}"),
@@ -121,23 +140,35 @@ impl fmt::Display for RestorePath {
 /// with another data root, Docker would start without the restored data.
 pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.DockerRootDir}}')", r#"test -d "$root""#];
 
-/// Returns the commands that unpack an archive into a fresh `directory`, removing what an earlier attempt left there.
-pub(super) fn unpack_all(archive: &ArchiveRecord, directory: &RestorePath) -> [String; 3] {
-    [
-        format!("rm -rf {directory}"),
-        format!("mkdir -p {directory}"),
-        pipe(archive, &format!("tar -xpf - --numeric-owner -C {directory}")),
-    ]
+/// Returns the command that extracts the directory `member` of an archive into `target`, which must be new or empty.
+/// If `member` is empty, the entire archive is extracted.
+///
+/// The member keeps its path below `target`, and the caller moves it from there. `--strip-components` cannot do that,
+/// because it would lose the mode and owner of the directory, and because the record does not say whether the paths in
+/// the archive begin with `./`.
+pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> String {
+    let mut words = vec!["veritar extract".to_owned(), shell_quoted(&download::local_path(archive))];
+    if !member.is_empty() {
+        words.push(shell_quoted(&download::without_leading_dash(member)));
+    }
+    words.push(format!("--to {target} --keep-privileges"));
+    // An earlier step has checked the members' content. For a registry, that takes longer than extracting.
+    words.push("--skip-content '**'".to_owned());
+    words.extend(decryption_options(archive).into_iter().map(str::to_owned));
+    words.join(" ")
 }
 
-/// Returns the commands that move the directory `member` of an archive to `target`, which must not exist. The rest of
-/// the archive is discarded, so it cannot overwrite anything.
+/// Returns the commands that extract the directory `member` of an archive as `target`, which must not exist. They first
+/// remove what an interrupted attempt has left.
 pub(super) fn unpack_member(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> Vec<String> {
     let staging = target.with_suffix(".new");
     let mut commands = target.setup_commands();
-    commands.push(format!("if test -e {target}; then echo {target} exists already >&2; exit 1; fi"));
-    commands.extend(unpack_all(archive, &staging));
-    commands.push(format!("mv -T {} {target}", staging.with_suffix(&format!("/{member}"))));
-    commands.push(format!("rm -rf {staging}"));
+    commands.extend([
+        format!("if test -e {target}; then echo {target} exists already >&2; exit 1; fi"),
+        format!("rm -rf {staging}"),
+        extract(archive, member, &staging),
+        format!("mv -T {} {target}", staging.with_suffix(&format!("/{member}"))),
+        format!("rm -rf {staging}"),
+    ]);
     commands
 }

@@ -15,9 +15,7 @@ pub(super) fn is_remote(archive: &ArchiveRecord) -> bool {
 /// Returns the path at which the restore commands read the archive. For a remote archive, this is its downloaded copy.
 pub(super) fn local_path(archive: &ArchiveRecord) -> String {
     if !is_remote(archive) {
-        // A leading dash would be mistaken for an option.
-        let prefix = if archive.source.starts_with('-') { "./" } else { "" };
-        return format!("{prefix}{}", archive.source);
+        return without_leading_dash(&archive.source);
     }
     // Each part of the cluster gets its own directory, because the Swarm and UCP backups may both be `backup.tar`.
     let part = archive.part().map_or("other", |part| part.as_str());
@@ -26,6 +24,12 @@ pub(super) fn local_path(archive: &ArchiveRecord) -> String {
         name => name,
     };
     format!("archives/{part}/{name}")
+}
+
+/// Spells a path so that no program mistakes it for an option.
+pub(super) fn without_leading_dash(path: &str) -> String {
+    let prefix = if path.starts_with('-') { "./" } else { "" };
+    format!("{prefix}{path}")
 }
 
 /// Returns the step that downloads the remote archives of a set, or `None` if all are local.

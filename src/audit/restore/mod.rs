@@ -194,6 +194,9 @@ impl<'a> RestoreSet<'a> {
             command += option;
             needs.push(format!("{file}, in the current directory, with mode 0600"));
         }
+        if self.archives().any(archive::is_unauthenticated) {
+            command += " --allow-unauthenticated";
+        }
         for archive in self.archives() {
             command += " ";
             command += &shell_quoted(&download::local_path(archive));
@@ -210,29 +213,25 @@ impl<'a> RestoreSet<'a> {
 
     /// Returns the options that pass the necessary secrets to `veritar verify`, each with a description of its file.
     fn secrets(self) -> Vec<(&'a str, &'static str)> {
-        const SECRET_KEY_FILE: &str = "file `secret-key` with the OpenPGP key, also imported into gpg";
+        const KNOWN_FILES: &str = "the files that this command names, with the passphrases and keys of the archives";
         const UNLOCK_KEY_FILE: &str = "file `unlock-key` with the Swarm's unlock key at the time of the backup";
 
         // If the audit knows the options that opened the archives, the restore uses the same ones.
         let known_options = self.archives().find_map(|archive| archive.opened_with.as_ref());
         let needs_passphrase = self.archives().any(archive::needs_passphrase);
+        let needs_secret_key = self.archives().any(archive::needs_secret_key);
         let mut secrets = Vec::new();
 
-        if needs_passphrase {
-            secrets.push(match known_options {
-                Some(options) => (
-                    &*options.decrypt,
-                    "the files that this command names, with the passphrases and keys of the archives",
-                ),
-                None => ("--passphrase-file passphrase", "file `passphrase` with the passphrase of the archives"),
-            });
-        }
-        if self.archives().any(archive::needs_secret_key) {
-            match known_options {
-                // The same options were already added for the passphrase.
-                Some(_) if needs_passphrase => {}
-                Some(options) => secrets.push((&*options.decrypt, SECRET_KEY_FILE)),
-                None => secrets.push(("--secret-key secret-key", SECRET_KEY_FILE)),
+        if let Some(options) = known_options {
+            if needs_passphrase || needs_secret_key {
+                secrets.push((&*options.decrypt, KNOWN_FILES));
+            }
+        } else {
+            if needs_passphrase {
+                secrets.push(("--passphrase-file passphrase", "file `passphrase` with the passphrase of the archives"));
+            }
+            if needs_secret_key {
+                secrets.push(("--secret-key secret-key", self.secret_key_file()));
             }
         }
         if self.swarm.is_some_and(swarm::is_locked) {
@@ -240,6 +239,15 @@ impl<'a> RestoreSet<'a> {
             secrets.push((option, UNLOCK_KEY_FILE));
         }
         secrets
+    }
+
+    /// Describes the file with the secret key. Only the archives that are piped into a product are decrypted with gpg.
+    fn secret_key_file(self) -> &'static str {
+        if self.ucp.into_iter().chain(self.dtr).any(archive::needs_secret_key) {
+            "file `secret-key` with the OpenPGP key, also imported into gpg"
+        } else {
+            "file `secret-key` with the OpenPGP key"
+        }
     }
 
     /// Returns a step that lists the data which none of the archives contains, or `None` if there is no such data.

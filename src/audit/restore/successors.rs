@@ -83,10 +83,13 @@ fn velero_name(record: &ArchiveRecord) -> &str {
 /// If the database was running during the backup, its directory is not a usable copy. It is moved aside, because
 /// loading the dump into it would mix the two states.
 fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
-    let mut unpack = archive::unpack_all(record, &archive::RestorePath::at("/data.new")).to_vec();
-    // The data directory can be anywhere in the archive. It is the one that contains `secret/keys/secretkey`.
-    unpack.push("data=$(find /data.new -path '*/secret/keys/secretkey' -printf '%h\\n')".to_owned());
-    unpack.push(r#"mv -T "${data%/secret/keys}" /data"#.to_owned());
+    let unpack = vec![
+        "rm -rf /data.new".to_owned(),
+        archive::extract(record, "", &archive::RestorePath::at("/data.new")),
+        // The data directory can be anywhere in the archive. It is the one that contains `secret/keys/secretkey`.
+        "data=$(find /data.new -path '*/secret/keys/secretkey' -printf '%h\\n')".to_owned(),
+        r#"mv -T "${data%/secret/keys}" /data"#.to_owned(),
+    ];
     let mut steps = vec![
         PlannedRestoreStep {
             action: "Install the same version of MSR, with the harbor.yml of the backup, and stop it".to_owned(),

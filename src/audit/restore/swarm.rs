@@ -51,13 +51,15 @@ fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     let directory = directory();
     let old = directory.with_suffix(".old");
     let new = directory.with_suffix(".new");
-    let unpacked = new.with_suffix(&format!("/{}", directory_in_archive(archive)));
+    let member = directory_in_archive(archive);
+    let unpacked = new.with_suffix(&format!("/{member}"));
 
     // The archive is unpacked before Docker is stopped, so a failure leaves the old directory in use. Docker must run
     // to report its data root, and an earlier attempt may have stopped it, so it is started first.
     let mut commands = vec!["systemctl start docker".to_owned()];
     commands.extend(directory.setup_commands());
-    commands.extend(archive::unpack_all(archive, &new));
+    // `swarm.new` is created in advance, so that it remains after a failure. The next step then refuses to run.
+    commands.extend([format!("rm -rf {new}"), format!("mkdir {new}"), archive::extract(archive, member, &new)]);
     // These files would make the engine look for the old managers and tasks.
     commands.push(format!("rm -rf {unpacked}/{{docker-state.json,state.json,worker}}"));
     if is_locked(archive) {

@@ -5,8 +5,8 @@
 //! PersistentVolumeClaim ─┼──► local directory ──► layout check ──► pack ──► archive
 //! directory ─────────────┘
 //! ```
-//! The archive of a Docker volume is restored with `tar -xf FILE -C /var/lib/docker/volumes`, so its members begin with
-//! the name of the volume. Members of any other directory begin with `./`. The receipt says where to extract the
+//! The vendor's manual extracts the archive of a Docker volume into `/var/lib/docker/volumes`, so its members begin
+//! with the name of the volume. Members of any other directory begin with `./`. The receipt says where to extract the
 //! archive.
 //!
 //! A registry stores all data in *blobs*. An image consists of layer blobs, and of a *manifest* blob that lists them.

@@ -88,8 +88,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     if let Some(results) = &results {
         records.extend(results.deleted_reports(&args.paths, &found).map(to_summary));
     }
-    // gpg accepts only one passphrase file. If there are several, the restore steps must decrypt with veritar instead.
-    if args.reading.keys.passphrase_file.len() > 1 {
+    // By default, the restore steps name one file for each kind of secret. If there are several, the steps must name
+    // them all, and must decrypt with veritar, because gpg accepts only one passphrase file.
+    if args.reading.keys.passphrase_file.len() > 1 || args.reading.keys.secret_key.len() > 1 {
         let options = restore_options(&args.reading.keys);
         records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
     }

@@ -94,8 +94,8 @@ pub struct ArchiveRecord {
     /// A summary of the receipt of the archive. Only audits have this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<ReceiptSummary>,
-    /// The options with which the restore steps decrypt the archive. They are only set if a single passphrase file for
-    /// gpg is not enough.
+    /// The options with which the restore steps decrypt the archive. If they are not set, the steps name one file for
+    /// each kind of secret.
     #[serde(skip)]
     pub opened_with: Option<SecretOptions>,
     /// Whether the archive no longer exists. Such an archive is only listed to show the history of the backups.
@@ -106,7 +106,7 @@ pub struct ArchiveRecord {
 /// The command-line options that pass the files with passphrases and keys, which are in the restore directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SecretOptions {
-    /// The options for `veritar cat`.
+    /// The options for `veritar cat` and `veritar extract`.
     pub decrypt: String,
     /// The options for `veritar unlock-swarm`.
     pub unlock: String,

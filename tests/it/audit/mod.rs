@@ -7,6 +7,7 @@ mod readiness;
 mod rehearsals;
 mod rehearse;
 pub mod restore;
+mod restore_extraction;
 mod restore_registry;
 mod sets;
 pub mod shared;

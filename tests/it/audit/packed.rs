@@ -42,7 +42,7 @@ fn report(records: &[ArchiveRecord]) -> Value {
 
 #[test]
 fn packed_records_give_the_same_report() {
-    let names = ["swarm.tgz", "ucp-mke-3.4.5.tar.pgp", "dtr-2.9.4-metadata.tar", "images-by-id.tar.gz"];
+    let names = ["swarm.tgz", "ucp-mke-3.4.5.tar.pgp", "msr-2.9.18-metadata.tar.gz", "images-by-id.tar.gz"];
     let mut records = names.map(|name| record(&format!("good/{name}"))).to_vec();
     // Archives that no set selects, one with a long list of blobs.
     records.extend_from_within(..);

@@ -44,7 +44,7 @@ pub fn command<'a>(steps: &'a [Value], text: &str) -> &'a str {
 }
 
 /// Runs lines as if they were pasted into a terminal, where bash replaces `!`. The programs in `folder/bin` come first.
-fn paste(folder: &Path, lines: &str) -> Output {
+pub fn paste(folder: &Path, lines: &str) -> Output {
     let mut path = folder.join("bin").into_os_string();
     path.push(":");
     path.push(std::env::var_os("PATH").unwrap());
@@ -65,12 +65,13 @@ fn paste(folder: &Path, lines: &str) -> Output {
     bash.wait_with_output().unwrap()
 }
 
-/// A folder with programs in `bin`, a passphrase, and an empty key ring.
+/// A folder with veritar and other programs in `bin`, a passphrase, and an empty key ring.
 pub fn workplace() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for name in ["bin", "kept", "gnupg"] {
         fs::create_dir(folder.path().join(name)).unwrap();
     }
+    std::os::unix::fs::symlink(VERITAR, folder.path().join("bin/veritar")).unwrap();
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     fs::set_permissions(folder.path().join("gnupg"), private).unwrap();
     fs::write(folder.path().join("passphrase"), format!("{PASSPHRASE}\n")).unwrap();
@@ -165,8 +166,10 @@ fn without_its_archive_a_restore_changes_nothing() {
     fs::copy(corpus().join("kept/swarm-20.10.24.tgz"), folder.path().join("swarm.tgz")).unwrap();
     executable(&folder.path().join("bin/systemctl"), "#!/bin/sh\ntest \"$1\" = start || touch \"$KEPT/stopped\"\n");
     executable(&folder.path().join("bin/docker"), CLIENT);
+    // The machine has the key of another Swarm, which must not become the new cluster.
     let swarm = folder.path().join("docker/swarm");
-    fs::create_dir_all(&swarm).unwrap();
+    fs::create_dir_all(swarm.join("certificates")).unwrap();
+    fs::write(swarm.join("certificates/swarm-node.key"), "another").unwrap();
     let steps = steps(folder.path(), &["--parts", "swarm"], &["swarm.tgz"]);
     let unpack = command(&steps, "systemctl stop");
     assert!(!unpack.contains(" /"), "{unpack}");
@@ -175,7 +178,7 @@ fn without_its_archive_a_restore_changes_nothing() {
         assert_eq!(output.status.success(), is_there, "{unpack}");
         assert_eq!(folder.path().join("kept/stopped").exists(), is_there, "{unpack}");
         assert_eq!(folder.path().join("docker/swarm.old").exists(), is_there, "{unpack}");
-        assert_eq!(swarm.join("certificates").exists(), is_there, "{unpack}");
+        assert_eq!(swarm.join("raft").exists(), is_there, "{unpack}");
         // The next step does not start another Swarm instead.
         fs::remove_file(folder.path().join("kept/initialised")).ok();
         let start = command(&steps, "swarm init");
@@ -202,7 +205,6 @@ fn old_backups_of_ucp_are_decrypted_by_veritar() {
     };
     fs::write(folder.path().join("old.tar"), message.encrypt(&tar)).unwrap();
     executable(&folder.path().join("bin/docker"), CLIENT);
-    std::os::unix::fs::symlink(VERITAR, folder.path().join("bin/veritar")).unwrap();
     let steps = steps(folder.path(), &["--parts", "ucp", "--passphrase-file", "passphrase"], &["old.tar"]);
     let output = paste(folder.path(), command(&steps, " restore"));
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -287,7 +289,6 @@ pub fn install_programs(folder: &Path, engine: &Engine) {
     );
     executable(&folder.join("bin/systemctl"), &systemctl);
     executable(&folder.join("bin/docker"), &client);
-    std::os::unix::fs::symlink(VERITAR, folder.join("bin/veritar")).unwrap();
 }
 
 /// A backup of UCP in this cluster, with a snapshot of a real etcd.

@@ -47,7 +47,7 @@ fn a_registry_comes_back_to_its_own_folder() {
 
         // The commands must not touch this machine.
         let steps = steps(folder, &[], &["backups"]);
-        assert!(!command(&steps, "tar -x").contains("/var/lib"), "{steps:#?}");
+        assert!(!command(&steps, "veritar extract").contains("/var/lib"), "{steps:#?}");
         // This one uses another folder.
         let registry = Registry::serve(folder, &folder.join("elsewhere"));
         listen_at_default_address(&registry, folder);
@@ -71,5 +71,5 @@ fn without_a_receipt_the_default_folder_is_used() {
     let archive = veritar_testkit::products::pack(&veritar_testkit::products::images::classic(""));
     fs::write(folder.path().join("images.tar"), archive).unwrap();
     let steps = steps(folder.path(), &[], &["images.tar"]);
-    assert!(command(&steps, "tar -x").contains(" /var/lib/registry/docker\n"), "{steps:#?}");
+    assert!(command(&steps, "veritar extract").contains(" /var/lib/registry/docker\n"), "{steps:#?}");
 }

@@ -1,4 +1,4 @@
-//! Restores backups of real Swarms as `docs/restore.md` describes: with gpg, tar, `veritar unlock-swarm` and Docker.
+//! Restores backups of real Swarms by hand, with gpg, tar, `veritar unlock-swarm` and Docker.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

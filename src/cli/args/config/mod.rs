@@ -97,7 +97,7 @@ const KEYS: &[Key] = &[
 /// The variable that sets severities, as a comma-separated list of `CODE=SEVERITY`.
 const SEVERITY_ENV: &str = "VERITAR_SEVERITY";
 /// The variable that sets limits, as a comma-separated list of `NAME=VALUE`.
-const LIMIT_ENV: &str = "VERITAR_LIMIT";
+pub(crate) const LIMIT_ENV: &str = "VERITAR_LIMIT";
 
 /// The settings of one file.
 #[derive(Debug, Default)]

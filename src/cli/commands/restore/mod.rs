@@ -7,12 +7,12 @@
 
 mod host;
 mod plan;
+mod shell;
 mod terminal;
 
 use std::io;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::process::Command;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
@@ -288,8 +288,7 @@ fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<
         let value = terminal::ask_value(&format!("{meaning}:"))?;
         command = command.replace(name, &shell_quoted(&value));
     }
-    command.insert_str(0, &veritar_shell_function());
-    let status = Command::new("bash").args(["-c", &command]).current_dir(&args.work_dir).status();
+    let status = shell::command(&command, &args.work_dir, &args.reading.effort.limit).status();
     let status = status.map_err(|error| CliError::InputOutput(format!("failed to run bash: {error}")))?;
     if status.success() {
         return Ok(ControlFlow::Continue(()));
@@ -318,11 +317,4 @@ fn continue_command(args: &RestoreArgs) -> String {
         }
     }
     command
-}
-
-/// Returns a shell function that makes `veritar` in a step run this executable. Adding its directory to `PATH` instead
-/// could make the step run other programs from there.
-fn veritar_shell_function() -> String {
-    let Ok(program) = std::env::current_exe() else { return String::new() };
-    format!("veritar() {{ {} \"$@\"; }}\n", shell_quoted(&program.to_string_lossy()))
 }
