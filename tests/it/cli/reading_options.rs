@@ -257,5 +257,7 @@ fn find_reports_a_truncation_once() {
 fn cat_shows_how_to_extract_a_directory() {
     let shell = backups();
     shell.ok("tar -czf dot.tar.gz ./app");
-    shell.fails("veritar cat dot.tar.gz app/config", 1, &["veritar cat dot.tar.gz | tar -x ./app/config"]);
+    let advice = "veritar extract dot.tar.gz --to restored ./app/config";
+    shell.fails("veritar cat dot.tar.gz app/config", 1, &[advice]);
+    shell.ok(&format!("{advice}; diff -r app/config restored/app/config"));
 }

@@ -192,7 +192,7 @@ fn mistyped_commands_and_options_lead_on() {
     let archive = at(GOOD);
     for (arguments, tip) in [
         (["check", &archive], "veritar verify PATH"),
-        (["extract", &archive], "veritar cat ARCHIVE | tar -x"),
+        (["untar", &archive], "veritar extract ARCHIVE --to DIRECTORY"),
         (["ls", &archive], "veritar list ARCHIVE"),
         ([&archive, "--quiet"], "veritar verify PATH"),
     ] {

@@ -117,8 +117,22 @@ fn every_limit_can_be_reached() {
     covered.extend(["budget-bytes", "inner-archives", "temporary-bytes", "salvage-work-bytes", "par2-growth-bytes"]);
     covered.extend(["probe-bytes", "references", "certificates", "raft-held-bytes", "draft-bytes", "checksum-bytes"]);
     covered.extend(["compared-bytes", "extracted-members", "extracted-bytes", "hard-link-bytes"]);
+    // `deferred_members_stop_at_their_limit` reaches this one.
+    covered.extend(["deferred-bytes"]);
     let all: BTreeSet<&str> = Limits::ALL.iter().map(|(name, ..)| *name).collect();
     assert_eq!(covered, all);
+}
+
+#[test]
+fn deferred_members_stop_at_their_limit() {
+    let directory = crate::support::scratch();
+    let target = directory.path().join("restored");
+    let mut options = veritar::ExtractOptions::default();
+    options.read.limits.set("deferred-bytes", 1000).unwrap();
+    let archive = corpus_archive("kept/registry-2.8.2.tar");
+    let error = veritar::extract(archive, &target, &options, &mut veritar::KnownSecrets::default()).unwrap_err();
+    assert!(error.to_string().contains("--limit deferred-bytes"), "{error}");
+    assert!(!target.exists());
 }
 
 #[test]

@@ -73,7 +73,9 @@ fn nothing_is_written_outside_the_target() {
             "symbolic link",
         ),
         ("file-as-directory", tar().file("a", b"x").file("a/b", b"x"), "path conflicts"),
-        ("directory-as-file", tar().directory("a/").file("a", b"x"), "path conflicts"),
+        ("directory-as-file", tar().directory("a/").file("a/b", b"x").file("a", b"x"), "path conflicts"),
+        // As with tar, a file replaces an empty directory.
+        ("empty-directory-as-file", tar().directory("a/").file("a", b"x"), ""),
         ("deep", tar().pax(&[("path", &deep)]).file("deep", b"x"), "64 directories deep"),
         ("device", link(tar(), b'3', "null", ""), "special file"),
         ("fifo", link(tar(), b'6', "fifo", ""), "special file"),

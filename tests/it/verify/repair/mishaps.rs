@@ -56,9 +56,8 @@ fn conversions_and_text_around_the_data_are_undone() {
 }
 
 #[test]
-fn a_dump_that_went_through_a_terminal_is_restored_and_not_extracted_with_tar() {
-    if !has_programs("a_dump_that_went_through_a_terminal_is_restored_and_not_extracted_with_tar", &["gzip", "sqlite3"])
-    {
+fn a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command() {
+    if !has_programs("a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command", &["gzip", "sqlite3"]) {
         return;
     }
     let folder = folder(&[]);
@@ -66,11 +65,15 @@ fn a_dump_that_went_through_a_terminal_is_restored_and_not_extracted_with_tar() 
     folder.shell(&format!("sqlite3 database 'create table files as {rows}'"));
     folder.write("converted", &crlf(&folder.read("database")));
     let (code, text) = folder.run(&format!("gzip < converted > old; {REPAIR}"));
-    assert!(code == 3 && text.starts_with("PROBABLY REPAIRED") && !text.contains("tar -x"), "{text}");
+    assert!(code == 3 && text.starts_with("PROBABLY REPAIRED"), "{text}");
     folder.shell("gzip -d < new | cmp - database");
+    let advice = "veritar extract new --to restored";
+    assert!(text.contains(advice), "{text}");
+    folder.shell(&format!("{advice}; cmp restored/new database"));
 
     let (code, text) = folder.run(&format!("rm new*; head -c -30 {} > old; {REPAIR}", at("good/shop.sql.gz")));
-    assert!(code == 1 && text.contains("> FILE") && !text.contains("tar -x"), "{text}");
+    assert!(code == 1 && text.contains(advice), "{text}");
+    folder.shell(&format!("rm -r restored; {advice}; gzip -d < new | cmp - restored/new"));
 }
 
 #[test]
