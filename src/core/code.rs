@@ -711,7 +711,7 @@ codes! {
         "Find out which of the members you need, or run the backup again.";
     ENTRY_COLLISION = "entry/collision", Warning, Fail,
         "paths differ only in case, Unicode form, or trailing dots and spaces",
-        "Paths such as `README` and `readme` are one and the same path on macOS and Windows. On those systems, the later member overwrites the earlier one. If the earlier member is a link, the later member is written to the link's target.",
+        "Names such as `README` and `readme` are one and the same name on macOS and Windows. On those systems, the later member overwrites the earlier one. If the earlier member is a link, the later member is written to the link's target.",
         "Restore on a system that distinguishes these paths, such as Linux, and count the files afterwards.";
     ENTRY_RESERVED_NAME = "entry/reserved-name", Info, Fail,
         "name is reserved on Windows",

@@ -26,6 +26,12 @@ impl SeverityOverrides {
         Ok(())
     }
 
+    /// Returns the settings that give a code a severity below error.
+    pub(crate) fn without_errors(&self) -> Self {
+        let is_kept = |(code, _): &&(&'static Code, Severity)| self.get(code) != Some(Severity::Error);
+        Self(self.0.iter().filter(is_kept).copied().collect())
+    }
+
     /// Returns all settings, in the order in which they were made.
     #[doc(hidden)]
     #[must_use]

@@ -442,8 +442,9 @@ impl fmt::Display for AnomalyKind {
                 let Dumpdir { archived, unchanged, directories, malformed, .. } = list;
                 write!(
                     f,
-                    "incremental backup: this directory has {archived} files in this archive, {unchanged} in earlier \
-                     ones, and {directories} subdirectories"
+                    "incremental backup: this directory has {} in this archive, {unchanged} in earlier ones, and {}",
+                    veritar_core::counted(*archived, "file"),
+                    veritar_core::counted_as(*directories, "subdirectory", "subdirectories")
                 )?;
                 match (malformed, list.is_complete()) {
                     (0, true) => Ok(()),

@@ -1,7 +1,8 @@
 //! Creates and writes files on several threads.
 //!
 //! Creating small files is bound by system calls, so it takes longer than reading the archive. Each file belongs to one
-//! thread. The files of one directory also stay with one thread, because the kernel locks a directory for each new file.
+//! thread. The files of one directory also stay with one thread, because the kernel locks a directory for each new
+//! file.
 
 use std::fs::File;
 use std::io;

@@ -5,8 +5,9 @@
 
 use std::fmt;
 
-use veritar_core::{code, shell_quoted};
-use veritar_verify::document::{ArchiveRecord, Layer};
+use veritar_core::code::{self, Code};
+use veritar_core::shell_quoted;
+use veritar_verify::document::{ArchiveRecord, Layer, Overall};
 
 use super::download;
 
@@ -154,8 +155,19 @@ pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePat
     words.push(format!("--to {target} --keep-privileges"));
     // An earlier step has checked the members' content. For a registry, that takes longer than extracting.
     words.push("--skip-content '**'".to_owned());
+    words.extend(accepted_findings(archive).map(|code| format!("--severity {}=warning", code.id)));
     words.extend(decryption_options(archive).into_iter().map(str::to_owned));
     words.join(" ")
+}
+
+/// Returns the codes that would stop an extraction, although the audit has accepted the archive with them. The rules of
+/// a product or the user's settings can be more lenient than `veritar extract`.
+fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'static Code> {
+    let has = |code: &&Code| archive.findings.iter().any(|finding| finding.code == code.id);
+    let irregular_end = [&code::RULE_TAR_POLICY, &code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
+    let archive_form = irregular_end.iter().any(has).then_some(&code::RULE_TAR_POLICY);
+    let salvage_mark = Some(&code::SALVAGE_UNPROVED).filter(has);
+    archive_form.into_iter().chain(salvage_mark).filter(|_| archive.verdict == Overall::Pass)
 }
 
 /// Returns the commands that extract the directory `member` of an archive as `target`, which must not exist. They first

@@ -22,7 +22,8 @@ fn command(name: &str, archive: &ArchivePath, reading: &ReadArgs) -> String {
     command
 }
 
-/// Formats the path of a member as the last argument of `veritar cat` or `veritar extract`. Both decode the escape sequences.
+/// Formats the path of a member as the last argument of `veritar cat` or `veritar extract`. Both decode the escape
+/// sequences.
 pub(crate) fn quoted_member(path: &[u8]) -> String {
     let separator = if path.starts_with(b"-") { "-- " } else { "" };
     format!("{separator}{}", shell_quoted(&listed_name(path)))

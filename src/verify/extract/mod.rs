@@ -33,6 +33,7 @@ use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::outcome::{MemberCounts, Outcome, Verdict};
+use crate::severity_overrides::SeverityOverrides;
 use crate::verification::{VerifyOptions, read_inside, verify};
 use placement::{DamagedFiles, Originals, Placement};
 use sink::Tree;
@@ -60,6 +61,9 @@ pub struct ExtractOptions {
     pub keep_privileges: bool,
     /// Selects the members whose content is checked, so that a damaged dump or database causes a warning.
     pub checked_content: PathFilter,
+    /// Lowers the severity of findings, so that they do not prevent the extraction. Settings that would turn a finding
+    /// into an error are ignored.
+    pub severities: SeverityOverrides,
     /// Another thread can set this flag to cancel the extraction.
     pub stop: Arc<AtomicBool>,
     /// The character set from which names that are not UTF-8 are converted.
@@ -78,6 +82,7 @@ impl Default for ExtractOptions {
             strip_components: 0,
             keep_privileges: false,
             checked_content: PathFilter::default(),
+            severities: SeverityOverrides::default(),
             stop: Arc::default(),
             charset: None,
             inside: Vec::new(),
@@ -313,6 +318,7 @@ impl<'a> ExtractionJob<'a> {
             rules: find_built_in(ARCHIVE_ONLY).into_iter().cloned().collect(),
             selection: RuleSelection::Named,
             judged_content: self.options.checked_content.clone(),
+            severities: self.options.severities.without_errors(),
             ..VerifyOptions::default()
         }
     }

@@ -83,7 +83,8 @@ pub struct SalvagedNames {
     pub damaged_directory: Option<String>,
 }
 
-/// Repairs an archive as far as possible, and extracts the result. Members that cannot be extracted safely are left out.
+/// Repairs an archive as far as possible, and extracts the result. Members that cannot be extracted safely are left
+/// out.
 ///
 /// # Errors
 /// See [`ExtractError`].

@@ -117,7 +117,7 @@ pub(super) fn read<'a>(
         is_single_file: reader.is_single_file(),
         single_file_name: name_of_single_file(read.file_name.as_deref()),
         tar_type: None,
-        is_selected: false,
+        is_written: false,
         is_checked: false,
         checked_hole_bytes: options.read.limits.hole_bytes,
     };
@@ -137,8 +137,8 @@ struct Extractor<'r, 'a> {
     single_file_name: Option<&'r [u8]>,
     /// The typeflag of the current member, if the archive is a tar.
     tar_type: Option<u8>,
-    /// Whether the current member will be in the target.
-    is_selected: bool,
+    /// Whether the content of the current member is written.
+    is_written: bool,
     /// Whether the verifier receives the current member.
     is_checked: bool,
     /// The size of the holes that the verifier may still receive. Unlike writing them, checking them takes time.
@@ -152,7 +152,7 @@ impl Extractor<'_, '_> {
     }
 
     fn count_content(&mut self, bytes: u64) {
-        if self.is_selected {
+        if self.is_written {
             self.tree.counts.content_bytes = self.tree.counts.content_bytes.saturating_add(bytes);
         }
     }
@@ -169,12 +169,14 @@ impl Sink for Extractor<'_, '_> {
             _ if self.tar_type == Some(VOLUME_LABEL) => Ok(false),
             _ => self.tree.add(entry),
         };
-        self.is_selected = matches!(added, Ok(true));
+        self.is_written = matches!(added, Ok(true));
         if self.stop_on_error(added.map(drop)).is_break() {
             return MemberAction::Stop;
         }
 
-        self.is_checked = self.is_selected;
+        self.is_checked = self.is_written;
+        // The content of a directory in an incremental archive is a listing, which is not written.
+        self.is_written &= entry.kind.is_file();
         if self.is_checked {
             self.verifier.entry(entry);
         } else {

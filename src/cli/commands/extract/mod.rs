@@ -104,6 +104,12 @@ pub(crate) struct ExtractArgs {
     /// checks, give `--skip-content '**'`. The archive itself is still checked.
     #[arg(long, value_name = "PATTERN", hide_short_help = true)]
     skip_content: Vec<String>,
+    /// Lower the severity of a finding code to warning or info (repeatable)
+    ///
+    /// Use this to accept an archive that you have checked in another way. For example, `--severity
+    /// rule/archive-form=warning` accepts a tar without an end marker. You cannot lower an error about damage.
+    #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Trust", hide_short_help = true)]
+    severity: Vec<String>,
     /// Require this digest of the archive file: sha256:HEX or blake3:HEX
     #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     digest: Option<String>,
@@ -157,6 +163,7 @@ impl ExtractArgs {
         options.keep_privileges = self.keep_privileges;
         options.checked_content = PathFilter::new(&[], &self.skip_content)
             .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?;
+        options.severities = options::severities(&self.severity)?;
         options.inside = options::inside(&self.reading);
         Ok(options)
     }

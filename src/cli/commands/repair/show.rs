@@ -159,19 +159,25 @@ fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a F
 fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
     let quoted = |path: &Path| escaped_message(&shell_quoted(&path.to_string_lossy()));
     let (keys, layers, errors) = (&args.reading.keys, &written.outcome.layers, &written.outcome.findings);
-    let mut file = quoted(&args.to);
+    let mut secrets = String::new();
     if layers.iter().any(|layer| layer.format == Format::OpenPgp.as_str()) {
         for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
-            file.extend(paths.iter().map(|path| format!(" {option} {}", quoted(path))));
+            secrets.extend(paths.iter().map(|path| format!(" {option} {}", quoted(path))));
         }
     }
 
-    // A salvaged archive carries a mark, which keeps an ordinary extraction from publishing it.
-    let salvage = if written.is_marked { " --salvage" } else { "" };
+    let file = format!("{}{secrets}", quoted(&args.to));
+
     let advice = match layers.last().map(|layer| layer.format) {
-        Some("tar" | "cpio" | "file") => {
-            return RowContent::Command(format!("veritar extract {file} --to restored{salvage}"));
+        Some("tar") if written.is_marked => {
+            // The new archive does not say which members are damaged, so only the old one can keep them apart.
+            let command = match args.archive.can_be_read_again() && args.volumes.is_empty() {
+                true => format!("veritar extract {}{secrets}", quoted(Path::new(&args.archive.name()))),
+                false => format!("veritar extract {file}"),
+            };
+            return RowContent::Command(format!("{command} --to restored --salvage"));
         }
+        Some("tar" | "cpio" | "file") => return RowContent::Command(format!("veritar extract {file} --to restored")),
         _ if errors.iter().any(lacks_secret) => {
             format!("`veritar verify {file}` with the passphrase or key shows what it contains")
         }
