@@ -7,6 +7,8 @@ use crate::pack::OwnerIds;
 
 /// The version of the binary format in `linux/posix_acl_xattr.h`.
 const VERSION: u32 = 2;
+/// An entry in the binary format consists of a tag, permissions and an ID.
+const ENTRY_BYTES: usize = 8;
 /// The ID of an entry that names no user or group.
 const NO_ID: u32 = u32::MAX;
 
@@ -60,6 +62,13 @@ pub(super) fn to_binary(text: &[u8], mode: u32, ids: &OwnerIds) -> Option<Vec<u8
 pub(super) fn owning_group_permissions(text: &[u8]) -> u32 {
     let entries = entry_texts(text).into_iter().flatten().filter_map(|entry| parse_entry(entry, &OwnerIds::default()));
     entries.filter(|entry| entry.tag == Tag::OwningGroup).map(|entry| u32::from(entry.permissions)).next().unwrap_or(0)
+}
+
+/// Like [`owning_group_permissions`], for the binary form.
+pub(super) fn owning_group_permissions_in_binary(binary: &[u8]) -> u32 {
+    let (entries, _) = binary.get(size_of_val(&VERSION)..).unwrap_or_default().as_chunks::<ENTRY_BYTES>();
+    let entry = entries.iter().find(|entry| entry.starts_with(&(Tag::OwningGroup as u16).to_le_bytes()));
+    entry.map_or(0, |[_, _, permissions, ..]| u32::from(permissions & 0o7))
 }
 
 /// Splits `text` into entries, without comments.

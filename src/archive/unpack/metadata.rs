@@ -13,12 +13,16 @@ use crate::pack::OwnerIds;
 
 const SETUID: u32 = 0o4000;
 const SETGID: u32 = 0o2000;
+const OWNER_BITS: u32 = 0o700;
 const GROUP_BITS: u32 = 0o070;
 const MODE_BITS: u32 = 0o7777;
 
 const CAPABILITIES: &[u8] = b"security.capability";
 const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
 const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
+/// The keywords under which a tar stores the same lists as text.
+const ACCESS_ACL_TEXT: &[u8] = b"SCHILY.acl.access";
+const DEFAULT_ACL_TEXT: &[u8] = b"SCHILY.acl.default";
 
 /// The memory that is charged for an attribute, in addition to its name and value.
 const ATTRIBUTE_BYTES: usize = 80;
@@ -101,9 +105,14 @@ impl MetadataReader {
             sets_owner: self.user.is_root(),
             mtime: entry.mtime,
             attributes: Vec::new(),
-            access_acl: None,
-            default_acl: None,
+            access_acl: self.acl(entry, ACCESS_ACL, ACCESS_ACL_TEXT, warn),
+            default_acl: self.acl(entry, DEFAULT_ACL, DEFAULT_ACL_TEXT, warn),
         };
+        // With a list, the group bits of the mode are its mask, which may allow more than the owning group has. Setting
+        // the list restores these bits. If that fails, the group must not gain access.
+        if let Some(permissions) = owning_group_permissions(entry) {
+            values.mode &= !GROUP_BITS | (permissions << 3);
+        }
         if !values.sets_owner && entry.uid != u64::from(self.user.as_raw()) {
             warn(UnpackWarning::OwnerNeedsRoot);
         }
@@ -113,7 +122,7 @@ impl MetadataReader {
         }
 
         for attribute in entry.attributes {
-            self.add_attribute(&mut values, attribute, entry.mode, warn);
+            values.add_attribute(attribute, warn);
         }
         let has_capabilities = values.attributes.iter().any(|attribute| attribute.name == CAPABILITIES);
         if has_capabilities && self.policy != MetadataPolicy::Privileged {
@@ -123,32 +132,32 @@ impl MetadataReader {
         values
     }
 
-    fn add_attribute(&self, values: &mut Values, attribute: &Attribute, mode: u32, warn: &dyn Fn(UnpackWarning)) {
-        let Attribute { name, value } = attribute;
-        let acl_from_text = || {
-            let binary = acl::to_binary(value, mode, self.ids.get_or_init(OwnerIds::read));
-            if binary.is_none() {
-                warn(UnpackWarning::AclUnusable);
-            }
-            binary
-        };
-        match &**name {
-            b"SCHILY.acl.access" | b"SCHILY.acl.default" if value.is_empty() => {}
-            b"SCHILY.acl.access" => {
-                // With a list, the group bits of the mode are its mask, which may allow more than the owning group has.
-                // Setting the list restores these bits. If that fails, the group must not gain access.
-                values.mode &= !GROUP_BITS | (acl::owning_group_permissions(value) << 3);
-                values.access_acl = acl_from_text().or(values.access_acl.take());
-            }
-            b"SCHILY.acl.default" => values.default_acl = acl_from_text().or(values.default_acl.take()),
-            b"SCHILY.acl.ace" => warn(UnpackWarning::AclUnusable),
-            // `tar --xattrs` also stores lists in their binary form.
-            ACCESS_ACL => values.access_acl = Some(value.clone()),
-            DEFAULT_ACL => values.default_acl = Some(value.clone()),
-            b"RHT.security.selinux" => values.set_attribute(b"security.selinux".to_vec(), [value, &b"\0"[..]].concat()),
-            _ => values.set_attribute(percent_decoded(name), value.clone()),
+    /// Returns an access control list in its binary form.
+    ///
+    /// `tar --xattrs` stores that form, too. It is preferred to the text, which may name users that do not exist here.
+    fn acl(&self, entry: &Entry<'_>, name: &[u8], text_name: &[u8], warn: &dyn Fn(UnpackWarning)) -> Option<Vec<u8>> {
+        if let Some(binary) = attribute_value(entry, name) {
+            return Some(binary.to_vec());
         }
+        let text = attribute_value(entry, text_name)?;
+        let binary = acl::to_binary(text, entry.mode, self.ids.get_or_init(OwnerIds::read));
+        if binary.is_none() {
+            warn(UnpackWarning::AclUnusable);
+        }
+        binary
     }
+}
+
+/// Returns the last value of the attribute `name`, unless that is empty.
+fn attribute_value<'e>(entry: &'e Entry<'_>, name: &[u8]) -> Option<&'e [u8]> {
+    let attribute = entry.attributes.iter().rfind(|attribute| attribute.name == name)?;
+    Some(attribute.value.as_slice()).filter(|value| !value.is_empty())
+}
+
+/// Returns the permissions of the owning group, if `entry` has an access control list.
+fn owning_group_permissions(entry: &Entry<'_>) -> Option<u32> {
+    let in_binary = attribute_value(entry, ACCESS_ACL).map(acl::owning_group_permissions_in_binary);
+    in_binary.or_else(|| attribute_value(entry, ACCESS_ACL_TEXT).map(acl::owning_group_permissions))
 }
 
 /// Decodes the name of an attribute. A pax keyword cannot contain `=`, so programs write it as `%3D`.
@@ -169,7 +178,17 @@ impl Values {
         if self.kind == EntryKind::Directory { 0 } else { self.mode & (SETUID | SETGID) }
     }
 
-    /// Adds an attribute. bsdtar writes each one twice, first in Base64 and then unencoded, so the last value is kept.
+    /// Adds an attribute of a member, unless it is an access control list.
+    fn add_attribute(&mut self, Attribute { name, value }: &Attribute, warn: &dyn Fn(UnpackWarning)) {
+        match &**name {
+            ACCESS_ACL | ACCESS_ACL_TEXT | DEFAULT_ACL | DEFAULT_ACL_TEXT => {}
+            b"SCHILY.acl.ace" => warn(UnpackWarning::AclUnusable),
+            b"RHT.security.selinux" => self.set_attribute(b"security.selinux".to_vec(), [value, &b"\0"[..]].concat()),
+            _ => self.set_attribute(percent_decoded(name), value.clone()),
+        }
+    }
+
+    /// Stores an attribute. bsdtar writes each twice, first in Base64 and then unencoded, so the last value is kept.
     fn set_attribute(&mut self, name: Vec<u8>, value: Vec<u8>) {
         self.attributes.pop_if(|last| last.name == name);
         self.attributes.push(Attribute { name, value });
@@ -207,8 +226,12 @@ impl Metadata {
 
     /// Returns a copy that lets the owner of a directory change its content.
     pub(super) fn writable(&self) -> Self {
-        let values = self.values.clone().map(|values| Values { mode: values.mode | 0o700, access_acl: None, ..values });
-        Self { member: self.member.clone(), values }
+        let mut writable = self.clone();
+        if let Some(values) = writable.values.as_mut().filter(|values| values.mode & OWNER_BITS != OWNER_BITS) {
+            values.mode |= OWNER_BITS;
+            values.access_acl = None;
+        }
+        writable
     }
 
     /// Sets the metadata on `file`. What the file system or the user's rights do not allow becomes a warning.

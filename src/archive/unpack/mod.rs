@@ -27,7 +27,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rustix::fs::{AtFlags, FileType, Mode};
 use rustix::io::Errno;
-use veritar_core::{Entry, EntryKind, Limits, base_name, known_size, parent_path, to_u64};
+use veritar_core::{Entry, EntryKind, Limits, base_name, escaped_short, known_size, parent_path, to_u64};
 
 use deferred::{Deferred, Directory, Symlink};
 use metadata::{FileHandle, Metadata, MetadataReader};
@@ -71,6 +71,8 @@ pub struct Unpacker {
     deferred: Deferred,
     /// The hashes of the paths of all files so far. The value is the [`Writers::generation`] at which each was queued.
     files: HashMap<u64, u64>,
+    /// The hashes of the paths of skipped members, such as devices. Hard links to them are skipped for the same reason.
+    skipped: HashMap<u64, UnpackWarning>,
     path_hasher: RandomState,
     /// The directory whose metadata belongs to a target that already exists.
     held_back_directory: Option<Vec<u8>>,
@@ -110,6 +112,7 @@ impl Unpacker {
             problems,
             deferred: Deferred::default(),
             files: HashMap::new(),
+            skipped: HashMap::new(),
             path_hasher: RandomState::new(),
             held_back_directory: None,
             members: 0,
@@ -134,16 +137,16 @@ impl Unpacker {
             let message = format!("more than {limit} members to extract; raise --limit extracted-members=N");
             return Err(UnpackError::Limit(message));
         }
+        check_depth(entry.path, &self.limits)?;
 
         let member = MemberName::of(entry);
-        if let Some(reason) = self.metadata.reason_to_skip(entry) {
-            self.problems.warn(reason, &member);
-            return Ok(false);
+        let Err(rejection) = self.create(entry, &member, path, link) else { return Ok(true) };
+        if let Rejection::Skipped(reason) = &rejection {
+            self.hold(FILE_BYTES)?;
+            self.skipped.insert(self.path_hasher.hash_one(path), reason.clone());
         }
-        match self.create(entry, &member, path, link) {
-            Ok(()) => Ok(true),
-            Err(rejection) => self.problems.reject(rejection, &member).map(|()| false),
-        }
+        self.problems.reject(rejection, &member)?;
+        Ok(false)
     }
 
     /// Appends `bytes` to the current file.
@@ -248,6 +251,9 @@ impl Unpacker {
     }
 
     fn create(&mut self, entry: &Entry<'_>, member: &MemberName, path: &[u8], link: &[u8]) -> Result<(), Rejection> {
+        if let Some(reason) = self.metadata.reason_to_skip(entry) {
+            return Err(Rejection::Skipped(reason));
+        }
         check_path(path)?;
         if entry.kind == EntryKind::Hardlink {
             return self.create_hard_link(member, path, link);
@@ -370,9 +376,13 @@ impl Unpacker {
     fn create_hard_link(&mut self, member: &MemberName, path: &[u8], original: &[u8]) -> Result<(), Rejection> {
         check_path(original).map_err(|_| RefusalReason::LinkOutside)?;
         let symlink = self.deferred.symlinks.get(original).cloned();
-        let generation = self.files.get(&self.path_hasher.hash_one(original)).copied();
+        let hash = self.path_hasher.hash_one(original);
+        let generation = self.files.get(&hash).copied();
         if symlink.is_none() && generation.is_none() {
-            return Err(RefusalReason::LinkWithoutOriginal.into());
+            return Err(match self.skipped.get(&hash) {
+                Some(reason) => Rejection::Skipped(reason.clone()),
+                None => RefusalReason::LinkWithoutOriginal.into(),
+            });
         }
         if original == path {
             return Ok(());
@@ -431,6 +441,18 @@ pub fn check_extracted_bytes(total: u64, limits: &Limits) -> Result<(), UnpackEr
     let limit = limits.extracted_bytes;
     if limit > 0 && total > limit {
         return Err(UnpackError::Limit(format!("more than {limit} bytes to extract; raise --limit extracted-bytes=N")));
+    }
+    Ok(())
+}
+
+/// Fails if `path` exceeds the limit `path-depth`. A parser only stops after such a member, and the time for creating
+/// its parents grows with the square of its depth.
+fn check_depth(path: &[u8], limits: &Limits) -> Result<(), UnpackError> {
+    let depth = to_u64(path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).count());
+    if depth > limits.path_depth {
+        let (path, limit) = (escaped_short(path), limits.path_depth);
+        let message = format!("the path {path} has more than {limit} components; raise --limit path-depth={depth}");
+        return Err(UnpackError::Limit(message));
     }
     Ok(())
 }

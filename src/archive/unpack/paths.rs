@@ -1,13 +1,14 @@
 //! Reaches files below an open directory, however long or deep their paths are.
 
 use std::ffi::{CStr, CString};
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, Stat};
 use rustix::io::{Errno, Result};
-use veritar_core::split_path;
 
-/// Longer paths are opened one component at a time, because Linux accepts at most 4,095 bytes in one call.
+/// Longer paths are opened in several steps, because Linux accepts at most 4,095 bytes in one call.
 const MAX_DIRECT_PATH_BYTES: usize = 4000;
 
 pub(super) const OPEN_DIRECTORY: OFlags =
@@ -21,11 +22,15 @@ pub(super) fn with_parent<T>(
     path: &[u8],
     action: impl FnOnce(BorrowedFd<'_>, &[u8]) -> Result<T>,
 ) -> Result<T> {
-    if path.len() <= MAX_DIRECT_PATH_BYTES {
-        return action(root.as_fd(), path);
+    let mut directory = None;
+    let mut rest = path;
+    while rest.len() > MAX_DIRECT_PATH_BYTES {
+        let end = memchr::memrchr(b'/', &rest[..MAX_DIRECT_PATH_BYTES]).ok_or(Errno::NAMETOOLONG)?;
+        let parent = directory.as_ref().unwrap_or(root);
+        directory = Some(rustix::fs::openat(parent, &rest[..end], OPEN_DIRECTORY, Mode::empty())?);
+        rest = &rest[end + 1..];
     }
-    let (parent, name) = split_path(path);
-    action(open_without_links(root, parent)?.as_fd(), name)
+    action(directory.as_ref().unwrap_or(root).as_fd(), rest)
 }
 
 /// Opens the directory `path`, and fails if any of its components is a symbolic link.
@@ -47,6 +52,19 @@ pub(super) fn has_directory_type(status: &Stat) -> bool {
 
 pub(super) fn is_directory(parent: impl AsFd, name: impl rustix::path::Arg) -> bool {
     status(parent, name).is_ok_and(|status| has_directory_type(&status))
+}
+
+/// Reads at most `max_bytes` from the start of `name`, which must be a regular file.
+pub(super) fn read_start(parent: &OwnedFd, name: &CStr, max_bytes: u64) -> io::Result<Vec<u8>> {
+    // Merely opening a device can have effects.
+    if FileType::from_raw_mode(status(parent, name)?.st_mode) != FileType::RegularFile {
+        return Err(io::ErrorKind::InvalidInput.into());
+    }
+    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let file = File::from(rustix::fs::openat(parent, name, flags, Mode::empty())?);
+    let mut content = Vec::new();
+    file.take(max_bytes).read_to_end(&mut content)?;
+    Ok(content)
 }
 
 /// Lists a directory, without `.` and `..`.

@@ -33,6 +33,13 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<It
     }))
 }
 
+/// Removes the findings of the parsers that do not apply to an extraction, and updates the verdict.
+pub(super) fn remove_irrelevant(outcome: &mut Outcome) {
+    // The unpacker writes paths of any length. It refuses a selected member itself if a component is too long.
+    outcome.findings.retain(|finding| finding.code != &code::TAR_LONG_PATH);
+    outcome.verdict = Verdict::of(&outcome.findings, false);
+}
+
 /// Adds findings about the extraction to `outcome`, and updates its verdict.
 pub(super) fn add_all(outcome: &mut Outcome, findings: impl IntoIterator<Item = Finding>) {
     outcome.findings.extend(findings);

@@ -295,10 +295,13 @@ impl<'a> ExtractionJob<'a> {
         let tree = written?;
 
         let is_innermost_trusted = outer.len() > inside.len();
-        let Some(mut outcome) = outer.pop() else { unreachable!("the outermost archive always has an outcome") };
-        if let Some(open) = again.filter(|_| inside.is_empty()) {
-            self.accept_usual_padding(&mut outcome, open, secrets)?;
+        for outcome in &mut outer {
+            findings::remove_irrelevant(outcome);
         }
+        if let (Some(open), Some(outermost)) = (again, outer.first_mut()) {
+            self.accept_usual_padding(outermost, open, secrets)?;
+        }
+        let Some(mut outcome) = outer.pop() else { unreachable!("the outermost archive always has an outcome") };
         // An inner archive is no better than the archives around it.
         outcome.findings.splice(..0, outer.iter().flat_map(errors).cloned());
         outcome.judge(&options);
@@ -339,17 +342,18 @@ impl<'a> ExtractionJob<'a> {
         let verified = verify(open(), &options, secrets)?;
         if verified.findings.iter().any(|finding| is_padding(finding) && finding.severity == Severity::Info) {
             outcome.findings.retain(|finding| !is_padding(finding));
+            outcome.verdict = Verdict::of(&outcome.findings, false);
         }
         Ok(())
     }
 
     /// Completes the tree, and makes it the target unless a selected member is missing from it.
     fn publish(&self, tree: Tree<'_>, mut extraction: Extraction) -> Result<Extraction, ExtractError> {
-        let Tree { unpacker, placement, mut counts } = tree;
+        let Tree { unpacker, placement, mut counts, originals } = tree;
         let mut unpacked = unpacker.finish()?;
         counts.files = counts.files.saturating_sub(unpacked.unwritten_files);
         // An original that was not selected has been counted as a file, and its first hard link takes its place.
-        let originals = placement.original_count().min(counts.links);
+        let originals = originals.min(counts.links);
         counts.links -= originals;
         counts.entries = counts.entries.saturating_sub(unpacked.unwritten_files + originals);
 

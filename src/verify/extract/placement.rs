@@ -4,9 +4,7 @@ use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
 use veritar_archive::Staging;
-use veritar_core::{
-    Entry, EntryKind, Finding, Location, clipped_path, code, counted, escaped_short, normalized, to_u64,
-};
+use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, counted, escaped_short, normalized};
 
 use super::ExtractOptions;
 use super::selection::Selection;
@@ -31,6 +29,8 @@ pub(super) struct Destination {
     pub(super) path: Vec<u8>,
     /// The target of a symbolic link, or the place of the original of a hard link.
     pub(super) link: Vec<u8>,
+    /// It is false for a member that is written only for the sake of hard links.
+    pub(super) is_in_tree: bool,
 }
 
 pub(super) struct Placement<'a> {
@@ -83,12 +83,13 @@ impl<'a> Placement<'a> {
         if is_requested && in_tree.is_none() && entry.kind != EntryKind::Directory {
             self.stripped_members += 1;
         }
+        let is_in_tree = in_tree.is_some();
         let path = in_tree.or_else(|| self.place_of_original(entry.path))?;
         let link = match entry.kind {
             EntryKind::Hardlink => self.find_original(entry)?,
             _ => self.decoded(entry.link).into_owned(),
         };
-        Some(Destination { path, link })
+        Some(Destination { path, link, is_in_tree })
     }
 
     /// Returns the place of the member that the hard link `entry` refers to.
@@ -147,11 +148,6 @@ impl<'a> Placement<'a> {
     /// Whether a selected hard link could not be created, because its original had been skipped.
     pub(super) fn lacks_originals(&self) -> bool {
         !self.missed_originals.is_empty()
-    }
-
-    /// Returns the number of members that are written only for the sake of hard links.
-    pub(super) fn original_count(&self) -> u64 {
-        to_u64(self.originals.0.len())
     }
 
     /// Returns the originals that the next pass must write.

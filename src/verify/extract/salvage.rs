@@ -97,7 +97,9 @@ pub fn extract_salvaged(
     let SalvageRequest { archive, volumes, records, expected, progress } = request;
     let write_error = |error| ExtractError::writing(staging.target(), error);
     // The progress counters are for the extraction, which follows the repair.
-    let read = ReadOptions { progress: Arc::default(), ..options.read.clone() };
+    let mut read = ReadOptions { progress: Arc::default(), ..options.read.clone() };
+    // The unpacker writes paths of any length, so the repair must not leave out their members.
+    read.limits.path_bytes_warn = read.limits.path_bytes;
     let request = RepairRequest { archive, volumes, records, expected, options: &read, keeps_layers: false, progress };
     let temporary_files = Cell::new(0);
     let create = || TemporaryFile::create(staging.temporary_path(temporary_files.replace(temporary_files.get() + 1)));

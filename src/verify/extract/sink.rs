@@ -25,6 +25,8 @@ pub(super) struct Tree<'a> {
     pub(super) unpacker: Unpacker,
     pub(super) placement: Placement<'a>,
     pub(super) counts: MemberCounts,
+    /// The number of counted members that were written only for the sake of hard links.
+    pub(super) originals: u64,
 }
 
 /// The tree if the archive was read to its end and is not forged, or the error that stopped the writing.
@@ -39,7 +41,7 @@ impl<'a> Tree<'a> {
             // These files lack the directories whose modes protected them.
             unpacker.reserve_directory(&placement.staging.path_in_tree(&damaged.directory), 0o700)?;
         }
-        Ok(Self { unpacker, placement, counts: MemberCounts::default() })
+        Ok(Self { unpacker, placement, counts: MemberCounts::default(), originals: 0 })
     }
 
     /// Begins to write `entry`. Returns false if it is not selected, or is refused.
@@ -53,6 +55,7 @@ impl<'a> Tree<'a> {
         if is_added {
             // The size is counted as the content arrives, because that of a single file is not known in advance.
             self.counts.count(&Entry::new(entry.path, entry.kind));
+            self.originals += u64::from(!destination.is_in_tree);
         }
         Ok(is_added)
     }

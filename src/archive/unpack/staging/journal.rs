@@ -7,17 +7,18 @@
 use std::collections::HashSet;
 use std::ffi::{CStr, CString};
 use std::fs::File;
-use std::io::{self, BufWriter, Read as _, Write as _};
+use std::io::{self, BufWriter, Write as _};
 use std::os::fd::OwnedFd;
 
 use rustix::fs::{Mode, OFlags, Stat};
 use rustix::io::Errno;
+use veritar_core::escaped;
 
 use crate::unpack::paths::{self, names_in, visit_tree};
 
 const JOURNAL: &CStr = c"journal";
 
-/// A longer journal is read only in part, so that it proves less. This is enough for five million entries.
+/// A longer journal is read only in part, so that it proves less. This is enough for three million entries.
 const MAX_JOURNAL_BYTES: u64 = 256 << 20;
 
 /// Records the entries of `tree`.
@@ -25,7 +26,7 @@ pub(super) fn write(staging: &OwnedFd, tree: &OwnedFd) -> io::Result<()> {
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
     let mut journal = BufWriter::new(File::from(rustix::fs::openat(staging, JOURNAL, flags, Mode::RUSR | Mode::WUSR)?));
     for name in names_in(tree)? {
-        writeln!(journal, "{}", line(&paths::status(tree, &*name)?))?;
+        writeln!(journal, "{}", line(&paths::status(tree, &*name)?, &name))?;
     }
     journal.flush()
 }
@@ -34,7 +35,8 @@ pub(super) fn write(staging: &OwnedFd, tree: &OwnedFd) -> io::Result<()> {
 pub(super) fn covers(staging: &OwnedFd, target: &OwnedFd, names: &[CString]) -> bool {
     let Ok((text, journal)) = read(staging) else { return false };
     let lines: HashSet<&str> = text.lines().collect();
-    let is_recorded = |status: &Stat| lines.contains(&*line(status));
+    let identities: HashSet<&str> = lines.iter().filter_map(|line| line.split('\t').next()).collect();
+    let is_recorded = |status: &Stat| identities.contains(&*identity(status));
     let is_older = |status: &Stat| (status.st_ctime, status.st_ctime_nsec) <= (journal.st_ctime, journal.st_ctime_nsec);
 
     names.iter().all(|name| {
@@ -43,20 +45,24 @@ pub(super) fn covers(staging: &OwnedFd, target: &OwnedFd, names: &[CString]) -> 
             true => Ok(()),
             false => Err(Errno::STALE),
         };
-        paths::status(target, &**name).is_ok_and(|status| is_recorded(&status))
+        paths::status(target, &**name).is_ok_and(|status| lines.contains(&*line(&status, name)))
             && visit_tree(target, name, check).is_ok()
     })
 }
 
 fn read(staging: &OwnedFd) -> io::Result<(String, Stat)> {
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let file = File::from(rustix::fs::openat(staging, JOURNAL, flags, Mode::empty())?);
-    let status = rustix::fs::fstat(&file)?;
-    let mut text = String::new();
-    file.take(MAX_JOURNAL_BYTES).read_to_string(&mut text)?;
-    Ok((text, status))
+    let text = paths::read_start(staging, JOURNAL, MAX_JOURNAL_BYTES)?;
+    Ok((String::from_utf8_lossy(&text).into_owned(), paths::status(staging, JOURNAL)?))
 }
 
-fn line(status: &Stat) -> String {
-    format!("{} {} {} {}", status.st_ino, status.st_size, status.st_mtime, status.st_mtime_nsec)
+fn line(status: &Stat, name: &CStr) -> String {
+    format!("{}\t{}", identity(status), escaped(name.to_bytes()))
+}
+
+/// Describes a file by the values that moving it does not change.
+fn identity(status: &Stat) -> String {
+    // A read-only directory is made writable while it is moved.
+    let mode = if paths::has_directory_type(status) { status.st_mode | Mode::RWXU.bits() } else { status.st_mode };
+    let Stat { st_ino, st_uid, st_gid, st_size, st_mtime, st_mtime_nsec, .. } = status;
+    format!("{st_ino} {mode} {st_uid} {st_gid} {st_size} {st_mtime} {st_mtime_nsec}")
 }

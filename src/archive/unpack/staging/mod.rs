@@ -24,7 +24,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, RenameFlags};
 use rustix::io::Errno;
-use veritar_core::escaped_short;
+use veritar_core::{escaped_short, to_u64};
 
 use super::metadata::FileHandle;
 use super::paths::{self, OPEN_DIRECTORY, names_in, remove_tree};
@@ -33,7 +33,7 @@ use super::{UnpackOptions, Unpacked, Unpacker};
 use private_directory::{Found, PrivateDirectory};
 
 /// The name of the file that marks a target as incomplete.
-pub const INCOMPLETE_MARKER: &str = "VERITAR-INCOMPLETE.txt";
+pub const INCOMPLETE_MARKER: &CStr = c"VERITAR-INCOMPLETE.txt";
 
 const MARKER_TEXT: &str = "This directory is incomplete. `veritar extract` is still writing to it, or was interrupted.
 Do not use its content. To start again, repeat the command.
@@ -98,7 +98,7 @@ impl Staging {
         // Cleaning up comes first, because the leftovers may have filled the disk.
         if missing.is_empty() {
             clear_existing_target(&parent)?;
-        } else if paths::status(&parent, INCOMPLETE_MARKER).is_err() {
+        } else if !has_marker(&parent) {
             // The leftovers of other extractions do not keep this one from working, so errors are ignored.
             for name in names_in(&parent).unwrap_or_default() {
                 if let Found::Abandoned(directory) = PrivateDirectory::find(&parent, &name) {
@@ -188,9 +188,10 @@ impl Staging {
         if *state != StagingState::Open {
             return Err(io::ErrorKind::Interrupted.into());
         }
-        match self.missing.first() {
-            Some(name) => move_entry(staging, TREE, &self.parent, &CString::new(&**name)?)?,
-            None => self.fill_existing_target(unpacked, &mut state)?,
+        if self.missing.is_empty() {
+            self.fill_existing_target(unpacked, &mut state)?;
+        } else {
+            self.create_target()?;
         }
         *state = StagingState::Published;
 
@@ -228,41 +229,63 @@ impl Staging {
         rustix::fs::openat(self.directory.handle(), TREE, OPEN_DIRECTORY, Mode::empty())
     }
 
+    /// Renames the tree to the first component of the target that does not exist.
+    ///
+    /// Missing parents of the target may have appeared meanwhile, such as those of another extraction next to this one.
+    fn create_target(&self) -> io::Result<()> {
+        let mut from = self.directory.handle().try_clone()?;
+        let mut to = self.parent.try_clone()?;
+        for (depth, component) in self.missing.iter().enumerate() {
+            let new_name = CString::new(component.as_slice())?;
+            let name = if depth == 0 { TREE } else { &new_name };
+            match move_entry(&from, name, &to, &new_name) {
+                Ok(()) => {
+                    sync_directory(&to);
+                    return Ok(());
+                }
+                Err(Errno::EXIST) if depth + 1 < self.missing.len() => {}
+                Err(Errno::EXIST) => break,
+                Err(error) => return Err(error.into()),
+            }
+            from = rustix::fs::openat(&from, name, OPEN_DIRECTORY, Mode::empty())?;
+            to = rustix::fs::openat(&to, &*new_name, OPEN_DIRECTORY, Mode::empty())?;
+        }
+        let problem = "another program has created it meanwhile; give a new or empty directory";
+        Err(io::Error::new(io::ErrorKind::AlreadyExists, problem))
+    }
+
     /// Moves the entries of the tree into the target, and removes the marker. After an error, they are moved back.
     fn fill_existing_target(&self, unpacked: &Unpacked, state: &mut StagingState) -> io::Result<()> {
         let (tree, target) = (self.open_tree()?, &self.parent);
-        let mut names = names_in(&tree)?;
-        // The archive may itself be the backup of an incomplete directory. Its marker then replaces ours.
-        let has_own_marker = names.iter().any(|name| is_marker(name));
-        names.retain(|name| !is_marker(name));
         // The mode of the directory may be all that protects the files in it, so it is set before they arrive. Its
         // warnings are reported when it is set for the second time.
         if let Some(metadata) = &unpacked.target_metadata {
             metadata.writable().apply(FileHandle::Open(target.as_fd()), &Problems::new(0))?;
         }
 
+        let had_lost_and_found = paths::is_directory(target, LOST_AND_FOUND);
         let mut moved = Vec::new();
-        let mut move_all = || {
-            for name in &names {
-                if **name == *LOST_AND_FOUND && paths::is_directory(target, LOST_AND_FOUND) {
-                    replace_lost_and_found(&tree, target)?;
-                } else {
-                    move_entry(&tree, name, target, name)?;
-                    moved.push(name);
-                }
+        let mut move_all = || -> io::Result<()> {
+            if had_lost_and_found {
+                keep_one_lost_and_found(&tree, target)?;
+            }
+            for name in names_in(&tree)?.into_iter().filter(|name| **name != *INCOMPLETE_MARKER) {
+                move_entry(&tree, &name, target, &name)?;
+                moved.push(name);
             }
             sync_directory(target);
-            if has_own_marker {
-                rustix::fs::renameat(&tree, INCOMPLETE_MARKER, target, INCOMPLETE_MARKER)
-            } else {
-                rustix::fs::unlinkat(target, INCOMPLETE_MARKER, AtFlags::empty())
-            }
+            Ok(remove_marker(&tree, target)?)
         };
         let result = move_all();
-        if result.is_err() && moved.iter().any(|name| move_entry(target, name, &tree, name).is_err()) {
-            *state = StagingState::PartlyMoved;
+
+        if result.is_err() {
+            if moved.iter().any(|name| move_entry(target, name, &tree, name).is_err()) {
+                *state = StagingState::PartlyMoved;
+            } else if had_lost_and_found {
+                let _ = rustix::fs::mkdirat(target, LOST_AND_FOUND, Mode::RWXU);
+            }
         }
-        Ok(result?)
+        result
     }
 }
 
@@ -272,8 +295,23 @@ impl Drop for Staging {
     }
 }
 
-fn is_marker(name: &CStr) -> bool {
-    name.to_bytes() == INCOMPLETE_MARKER.as_bytes()
+/// Whether `directory` has a marker, and not merely something with the same name.
+fn has_marker(directory: &OwnedFd) -> bool {
+    let text = paths::read_start(directory, INCOMPLETE_MARKER, to_u64(MARKER_TEXT.len() + 1));
+    text.is_ok_and(|text| MARKER_TEXT.as_bytes().starts_with(&text))
+}
+
+/// Removes the marker of `target`. If the tree has an entry with the same name, that takes its place in one step.
+fn remove_marker(tree: &OwnedFd, target: &OwnedFd) -> rustix::io::Result<()> {
+    match paths::status(tree, INCOMPLETE_MARKER) {
+        Err(Errno::NOENT) => rustix::fs::unlinkat(target, INCOMPLETE_MARKER, AtFlags::empty()),
+        Err(error) => Err(error),
+        // A directory cannot replace a file.
+        Ok(status) if paths::has_directory_type(&status) => {
+            rustix::fs::renameat_with(tree, INCOMPLETE_MARKER, target, INCOMPLETE_MARKER, RenameFlags::EXCHANGE)
+        }
+        Ok(_) => rustix::fs::renameat(tree, INCOMPLETE_MARKER, target, INCOMPLETE_MARKER),
+    }
 }
 
 /// Splits `target` into a directory that exists and the components below it.
@@ -300,18 +338,24 @@ fn nearest_existing_directory(target: &Path) -> Result<(PathBuf, Vec<Vec<u8>>), 
 fn clear_existing_target(target: &OwnedFd) -> Result<(), TargetError> {
     let mut abandoned = Vec::new();
     let mut others = Vec::new();
-    let mut has_marker = false;
+    let is_marked = has_marker(target);
     for name in names_in(target)? {
         match PrivateDirectory::find(target, &name) {
             Found::Abandoned(directory) => abandoned.push(directory),
             Found::InUse => return Err(in_use()),
-            Found::Other if is_marker(&name) => has_marker = true,
+            Found::Other if *name == *INCOMPLETE_MARKER && is_marked => {}
             Found::Other if *name == *LOST_AND_FOUND && paths::is_directory(target, LOST_AND_FOUND) => {}
             Found::Other => others.push(name),
         }
     }
 
-    if has_marker && !others.is_empty() {
+    // The interrupted extraction may have brought this directory from its archive.
+    let lost_and_found = [LOST_AND_FOUND.to_owned()];
+    if is_marked && abandoned.iter().any(|staging| journal::covers(staging.handle(), target, &lost_and_found)) {
+        others.extend(lost_and_found);
+    }
+
+    if is_marked && !others.is_empty() {
         let is_origin = |staging: &&PrivateDirectory| journal::covers(staging.handle(), target, &others);
         let Some(staging) = abandoned.iter().find(is_origin) else {
             let problem = "holds an incomplete extraction, and files that were added or changed afterwards";
@@ -357,13 +401,22 @@ fn create_marker(target: &OwnedFd, own: &PrivateDirectory) -> Result<(), TargetE
 }
 
 /// Handles an archive of a file system that is extracted into a new file system, so that both have `lost+found`.
-fn replace_lost_and_found(tree: &OwnedFd, target: &OwnedFd) -> rustix::io::Result<()> {
-    match rustix::fs::unlinkat(tree, LOST_AND_FOUND, AtFlags::REMOVEDIR) {
-        // The existing directory is preferred, because `mkfs` has reserved space in it.
-        Ok(()) => Ok(()),
-        // This only succeeds if the existing directory is empty.
-        Err(_) => rustix::fs::renameat(tree, LOST_AND_FOUND, target, LOST_AND_FOUND),
+/// One of the two must be empty, and is removed.
+fn keep_one_lost_and_found(tree: &OwnedFd, target: &OwnedFd) -> io::Result<()> {
+    let remove_from = |directory| rustix::fs::unlinkat(directory, LOST_AND_FOUND, AtFlags::REMOVEDIR);
+    // The existing directory is preferred, because `mkfs` has reserved space in it.
+    match remove_from(tree) {
+        Ok(()) | Err(Errno::NOENT) => return Ok(()),
+        Err(Errno::NOTEMPTY | Errno::EXIST | Errno::NOTDIR) => {}
+        Err(error) => return Err(error.into()),
     }
+    remove_from(target).map_err(|error| match error {
+        Errno::NOTEMPTY | Errno::EXIST => {
+            let problem = "both it and the archive have files in lost+found; move the existing ones elsewhere";
+            io::Error::new(io::ErrorKind::DirectoryNotEmpty, problem)
+        }
+        other => other.into(),
+    })
 }
 
 /// Moves a file or directory without replacing anything.
@@ -375,7 +428,12 @@ fn move_entry(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name: &CStr) -> rus
             rustix::fs::chmodat(from, name, mode | Mode::RWXU, AtFlags::empty())?;
             let directory = rustix::fs::openat(from, name, OPEN_DIRECTORY, Mode::empty())?;
             let moved = rename_without_replacing(from, name, to, new_name);
-            rustix::fs::fchmod(directory, mode).and(moved)
+            let restored = rustix::fs::fchmod(directory, mode);
+            // After an error, callers rely on the directory being in its old place.
+            if moved.is_ok() && restored.is_err() && rename_without_replacing(to, new_name, from, name).is_err() {
+                return Ok(());
+            }
+            moved.and(restored)
         }
         moved => moved,
     }

@@ -2,15 +2,19 @@
 //!
 //! An extraction holds a lock on a file in its directory. The system releases that lock when the process ends in any
 //! way, so a directory whose lock can be taken has been abandoned.
+//!
+//! The file contains the inode number of the directory. A copy of a staging directory, such as one that was restored
+//! from a backup, has another number. It is the user's data, and is never removed.
 
 use std::ffi::{CStr, CString, OsStr};
 use std::hash::{BuildHasher as _, RandomState};
+use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags};
+use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags, Stat};
 use rustix::io::{Errno, Result};
 
 use crate::unpack::paths::{self, OPEN_DIRECTORY, names_in, remove_tree};
@@ -19,6 +23,8 @@ const PREFIX: &str = ".veritar-extract-";
 /// The number of hexadecimal digits after the prefix.
 const RANDOM_DIGITS: usize = 16;
 const LOCK: &CStr = c"lock";
+/// The lock file contains one decimal number.
+const MAX_LOCK_BYTES: u64 = 32;
 
 /// Another process may remove a new directory before its lock is taken. Creating it is then repeated.
 const CREATION_ATTEMPTS: usize = 8;
@@ -37,7 +43,7 @@ pub(super) enum Found {
     Abandoned(PrivateDirectory),
     /// A staging directory that is locked, or for which this cannot be ruled out.
     InUse,
-    /// Anything else, including the staging directories of other users.
+    /// Anything else, including copies and the staging directories of other users.
     Other,
 }
 
@@ -71,7 +77,8 @@ impl PrivateDirectory {
         }
         let Ok(directory) = Self::open(parent, name) else { return Found::Other };
         let user = rustix::process::geteuid().as_raw();
-        if !rustix::fs::fstat(&directory.handle).is_ok_and(|status| status.st_uid == user) {
+        let is_own = |status: Stat| status.st_uid == user && directory.is_original(&status);
+        if !rustix::fs::fstat(&directory.handle).is_ok_and(is_own) {
             return Found::Other;
         }
         if directory.take_lock().is_ok() { Found::Abandoned(directory) } else { Found::InUse }
@@ -88,6 +95,19 @@ impl PrivateDirectory {
         Ok(Self { name: name.to_owned(), handle, lock: Mutex::default() })
     }
 
+    /// Whether an extraction has created this very directory, whose status is `status`.
+    fn is_original(&self, status: &Stat) -> bool {
+        match paths::read_start(&self.handle, LOCK, MAX_LOCK_BYTES) {
+            // The number is missing if the disk was full, or if the machine crashed before it was stored.
+            Ok(number) => number.is_empty() || number == status.st_ino.to_string().as_bytes(),
+            // The lock file is created first and removed last.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                names_in(&self.handle).is_ok_and(|names| names.is_empty())
+            }
+            Err(_) => false,
+        }
+    }
+
     fn take_lock(&self) -> Result<()> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let lock = rustix::fs::openat(&self.handle, LOCK, flags, Mode::RUSR | Mode::WUSR)?;
@@ -96,6 +116,8 @@ impl PrivateDirectory {
         if paths::status(&self.handle, LOCK)?.st_ino != rustix::fs::fstat(&lock)?.st_ino {
             return Err(Errno::NOENT);
         }
+        // A full disk must not keep an abandoned directory from being removed.
+        let _ = rustix::io::write(&lock, rustix::fs::fstat(&self.handle)?.st_ino.to_string().as_bytes());
         *self.lock.lock().unwrap_or_else(PoisonError::into_inner) = Some(lock);
         Ok(())
     }
