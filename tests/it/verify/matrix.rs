@@ -302,6 +302,15 @@ fn wrap(tar: &[u8]) -> Vec<(&'static Wrapper, Vec<u8>)> {
     wrapped
 }
 
+/// All archives of the matrix. The boolean says whether a compression or encryption layer was damaged.
+pub(super) fn damaged_archives() -> Vec<(Damaged, bool)> {
+    let members = mke();
+    let plain = damage::blocks(&members).into_iter().chain(damage::whole(&members));
+    let wrappers = wrap(&pack(&members)).into_iter();
+    let wrapped = wrappers.flat_map(|(wrapper, bytes)| damage::wrapped(wrapper.column, &bytes, wrapper.marks));
+    plain.map(|damaged| (damaged, false)).chain(wrapped.map(|damaged| (damaged, true))).collect()
+}
+
 fn codes(outcome: &Outcome) -> BTreeSet<&'static str> {
     outcome.findings.iter().map(|finding| finding.code.id).collect()
 }

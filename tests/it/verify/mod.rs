@@ -5,6 +5,7 @@ mod content;
 mod corpus;
 mod data_folders;
 mod evidence;
+mod extract;
 mod gallery;
 mod hostile;
 mod library;
