@@ -25,7 +25,7 @@ has_fields! { Coverage {
 
 has_fields! { ExtractOptions {
     read: veritar::ReadOptions, paths: Vec<Vec<u8>>, strip_components: usize, keep_privileges: bool,
-    checked_content: PathFilter, stop: Arc<AtomicBool>,
+    checked_content: PathFilter, severities: veritar::SeverityOverrides, stop: Arc<AtomicBool>,
 } }
 
 has_fields! { Extraction { extracted: Option<veritar::MemberCounts>, outcome: veritar::Outcome } }

@@ -134,7 +134,8 @@ fn another_user_restores_read_only_directories() {
     let site = Site::on_disk();
     site.shell(
         "mkdir -p source/{read-only,closed/inner} home; cd source
-         echo 1 > read-only/file; echo 2 > closed/inner/file; ln closed/inner/file second-name; ln -s file read-only/link",
+         echo 1 > read-only/file; echo 2 > closed/inner/file; ln closed/inner/file second-name
+         ln -s file read-only/link",
     );
     set_attribute(&site, "source/read-only/file", "user.comment", b"text");
     set_attribute(&site, "source/read-only", ACCESS_ACL, &acl(5));
