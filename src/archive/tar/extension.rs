@@ -260,7 +260,8 @@ impl Overrides {
 
     /// Applies one pax record.
     fn set(&mut self, keyword: &[u8], value: &[u8], is_global: bool, report: &mut dyn FnMut(AnomalyKind)) {
-        if value.is_empty() {
+        // An attribute may be empty. GNU tar writes an empty default list for a directory that has only an access list.
+        if value.is_empty() && attribute_name(keyword).is_none() {
             report(AnomalyKind::PaxEmptyValue(keyword.to_vec()));
         }
         if is_global {

@@ -19,6 +19,8 @@ use super::problems::{Problems, RefusalReason, Rejection, UnpackError};
 pub(super) struct Deferred {
     /// All directories that have been created.
     pub(super) directories: HashMap<Vec<u8>, Directory>,
+    /// The metadata of the directories that are not selected, but may be needed for members that are.
+    pub(super) possible_parents: HashMap<Vec<u8>, Metadata>,
     /// The symbolic links to create. Paths that share a value are hard links to one symbolic link.
     pub(super) symlinks: HashMap<Vec<u8>, Arc<Symlink>>,
 }
@@ -57,7 +59,7 @@ impl Deferred {
         let mut directories: Vec<_> = self.directories.iter().collect();
         directories.sort_unstable_by(|(left, _), (right, _)| right.cmp(left));
         for (path, directory) in directories {
-            if let Some(metadata) = &directory.metadata {
+            if let Some(metadata) = directory.metadata.as_ref().or(self.possible_parents.get(path)) {
                 let applied = finish_directory(&mut parents, path, metadata, problems);
                 applied.or_else(|rejection| problems.reject(rejection, &metadata.member))?;
             }

@@ -154,6 +154,22 @@ impl Unpacker {
         Ok(false)
     }
 
+    /// Remembers the metadata of a directory that is not selected. It is applied if `path` is created as the parent of
+    /// other members, so that a private directory stays private.
+    ///
+    /// # Errors
+    /// Fails if the memory limit is reached.
+    pub fn add_possible_parent(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), UnpackError> {
+        if self.held_back_directory.as_deref() == Some(path) {
+            return Ok(());
+        }
+        // Most of these directories are never created, so the warnings from reading their metadata are dropped.
+        let metadata = self.metadata.read(entry, &MemberName::of(entry), &Problems::new(0));
+        self.hold(DEFERRED_BYTES + path.len() + metadata.held_bytes())?;
+        self.deferred.possible_parents.insert(path.to_vec(), metadata);
+        Ok(())
+    }
+
     /// Appends `bytes` to the current file.
     ///
     /// # Errors

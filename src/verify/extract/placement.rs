@@ -92,6 +92,11 @@ impl<'a> Placement<'a> {
         Some(Destination { path, link, is_in_tree })
     }
 
+    /// Returns the place that an unselected directory has if selected members lie below it.
+    pub(super) fn place_as_parent(&self, entry: &Entry<'_>) -> Option<Vec<u8>> {
+        if entry.kind == EntryKind::Directory { self.place_in_tree(entry.path) } else { None }
+    }
+
     /// Returns the place of the member that the hard link `entry` refers to.
     fn find_original(&mut self, entry: &Entry<'_>) -> Option<Vec<u8>> {
         let is_requested = self.selection.contains(&normalized(&self.decoded(entry.link)));

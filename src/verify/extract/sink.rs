@@ -49,7 +49,12 @@ impl<'a> Tree<'a> {
         self.check_stop()?;
         let destination = self.placement.place(entry);
         self.unpacker.hold(self.placement.take_new_bytes())?;
-        let Some(destination) = destination else { return Ok(false) };
+        let Some(destination) = destination else {
+            if let Some(path) = self.placement.place_as_parent(entry) {
+                self.unpacker.add_possible_parent(entry, &path)?;
+            }
+            return Ok(false);
+        };
 
         let is_added = self.unpacker.add(entry, &destination.path, &destination.link)?;
         if is_added {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use clap::{Args, ValueHint};
 use veritar_archive::Staging;
-use veritar_core::escaped_message;
+use veritar_core::{escaped_message, escaped_path};
 use veritar_io::ArchivePath;
 use veritar_verify::{
     Archive, ArchiveInput, ExtractError, ExtractOptions, FolderChecksums, PathFilter, Record, SalvageRequest,
@@ -210,7 +210,11 @@ pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
         }
     };
     if let Some((_, message)) = &finished.error {
-        output::print_error(&format!("{}; nothing was extracted", escaped_message(message)));
+        output::print_error(&format!(
+            "{}; nothing was extracted to {}",
+            escaped_message(message),
+            escaped_path(&args.to)
+        ));
     }
     shown.map_err(|error| CliError::output(&error))?;
     Ok(finished.exit())

@@ -24,6 +24,10 @@ use crate::cli::reports::salvaged::{add_members, described};
 const SALVAGEABLE_AREAS: [&str; 9] =
     ["compressed", "cpio", "gzip", "mangled", "openpgp", "rule", "salvage", "tar", "volume"];
 
+const INCREMENTAL_WARNING: &str = "this archive is incremental, so it lacks the files that had not changed; to get \
+    all files, extract the full backup and then each increment with GNU tar and its option --incremental \
+    (tar/incremental)";
+
 pub(super) fn write(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {
     match (&finished.extraction, finished.extracted()) {
         (Some(extraction), Some(counts)) => write_extracted(out, args, finished, extraction, counts),
@@ -48,7 +52,12 @@ fn write_extracted(
     }
 
     let (colour, word) = if is_complete { (AnsiColor::Green, "EXTRACTED") } else { (AnsiColor::Yellow, "SALVAGED") };
-    let mut text = TextReport::new(colour, word, &args.to.to_string_lossy(), &summary(counts));
+    let mut headline = summary(counts);
+    match with_severity(Severity::Warning).count() {
+        0 => {}
+        warnings => headline = format!("{headline}; {}", counted(warnings, "warning")),
+    }
+    let mut text = TextReport::new(colour, word, &args.to.to_string_lossy(), &headline);
     if let Some(repair) = &finished.repair {
         add_repair(&mut text, args, finished, repair);
     }
@@ -68,7 +77,12 @@ fn write_extracted(
         text.show_all();
     }
     text.rows("error", with_severity(Severity::Error).map(sentence));
-    text.rows("warning", with_severity(Severity::Warning).map(sentence));
+    // An incremental archive has a finding for each directory.
+    let (incremental, warnings): (Vec<&Finding>, Vec<&Finding>) =
+        with_severity(Severity::Warning).partition(|finding| finding.code == &code::TAR_INCREMENTAL && !args.verbose);
+    let incremental = (!incremental.is_empty()).then(|| INCREMENTAL_WARNING.to_owned());
+    text.rows("warning", incremental.into_iter().chain(warnings.iter().copied().map(sentence)));
+    text.rows("next", warnings.iter().find_map(|warning| warning.fix.as_deref()).map(escaped_message).into_iter());
     let is_shown = |finding: &&Finding| args.verbose || finding.code.area() == "extract";
     text.rows("note", with_severity(Severity::Info).filter(is_shown).map(sentence));
     text.write(out)
@@ -153,7 +167,7 @@ fn is_salvageable(error: &Finding) -> bool {
     let is_damage = error.code.on_error == OnError::Fail && SALVAGEABLE_AREAS.contains(&error.code.area());
     let other_codes =
         [&code::SOURCE_DIGEST, &code::TAR_ZEROS_AT_END, &code::SALVAGE_UNPROVED, &code::TAR_UNSUPPORTED_TYPE];
-    is_damage || other_codes.contains(&error.code)
+    (is_damage && error.code != &code::TAR_NO_MEMBERS) || other_codes.contains(&error.code)
 }
 
 fn write_unreadable(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {

@@ -188,6 +188,14 @@ fn an_unknown_user_in_a_list_matters_only_without_the_binary_form() {
 }
 
 #[test]
+fn an_empty_attribute_causes_no_warning() {
+    let site = Site::new();
+    // `tar --acls` writes this record for a directory that has an access list but no default list.
+    site.write("archive", archive_with_records(&[("SCHILY.acl.default", b"")]));
+    site.extract("archive --to target").assert(0, &NONE);
+}
+
+#[test]
 fn the_group_gains_no_access_if_a_list_cannot_be_set() {
     if !program("the_group_gains_no_access_if_a_list_cannot_be_set", "strace") {
         return;

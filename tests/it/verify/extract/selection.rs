@@ -35,6 +35,18 @@ fn paths_and_patterns_select_members() {
 }
 
 #[test]
+fn the_parents_of_a_selected_file_keep_their_modes() {
+    let site = Site::new();
+    let private = |name| Header { name, typeflag: b'5', mode: b"0000710", ..Header::default() };
+    let tar = Tarball::default().header(&private(b"data/")).file("data/key.pem", b"key").header(&private(b"other/"));
+    site.write("archive", tar.end());
+
+    site.extract("archive '*.pem' --to target").assert(0, &NONE);
+    assert_eq!(site.names("target"), ["data"]);
+    assert_eq!(site.path("target/data").metadata().unwrap().mode() & 0o777, 0o710);
+}
+
+#[test]
 fn a_path_that_matches_nothing_is_an_error_with_suggestions() {
     let site = Site::new();
     site.write("archive", pack(&[('f', "app/settings.yml", ""), ('f', "other", "")]));
