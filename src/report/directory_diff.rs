@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{counted, counted_as};
+use veritar_core::{EntryKind, counted, counted_as};
 use veritar_verify::{
     AbsentFiles, Alignment, BackupStart, DirectoryCounts, DirectoryDiff, FileDifference, FileState, Property,
     StartSource,
@@ -30,7 +30,7 @@ pub struct ComparedDirectory<'a> {
 pub enum Completeness {
     /// The archive has every file that was in the directory when the backup began.
     Complete,
-    /// A file from before the backup is missing or different.
+    /// A file from before the backup is missing or different, or a copy lacks a member.
     Incomplete,
     /// No fault was proved, but there may be one.
     Undecided,
@@ -133,6 +133,10 @@ fn write_difference(out: &mut dyn Write, difference: &FileDifference<'_>) -> io:
     if let Some(reason) = difference.reason {
         return writeln!(out, ": {reason}");
     }
+    if difference.state == FileState::Lost {
+        let slash = if difference.file.kind == EntryKind::Directory { "/" } else { "" };
+        return writeln!(out, "{slash}: only in the archive");
+    }
     if let Some(member) = &difference.member {
         return write_properties(out, member, &difference.file, &difference.properties);
     }
@@ -165,7 +169,10 @@ fn notes(compared: &ComparedDirectory<'_>, metadata: &[Property]) -> Vec<String>
         let range = compared.diff.start.range;
         let is_vague = range.latest.duration_since(range.earliest) > jiff::SignedDuration::from_secs(1);
         let step = if is_vague { "give the exact start with --since" } else { "compare again after the next backup" };
-        notes.push(format!("what is uncertain may have changed or moved after the backup began; {step}"));
+        notes.push(format!(
+            "what is uncertain was either left out, or changed or moved after the backup began; check what the backup \
+             excludes, or {step}"
+        ));
     }
 
     let is_nothing_compared =
@@ -186,7 +193,7 @@ fn notes(compared: &ComparedDirectory<'_>, metadata: &[Property]) -> Vec<String>
 fn summary(counts: &DirectoryCounts) -> String {
     let mut parts = Vec::new();
     parts.extend(files_and_directories(counts.missing, counts.missing_directories, "missing"));
-    parts.extend(counts_in_words(&[(counts.different, "different")]));
+    parts.extend(counts_in_words(&[(counts.different, "different"), (counts.lost, "lost")]));
     parts.extend(files_and_directories(counts.uncertain, counts.uncertain_directories, "uncertain"));
     parts.extend(counts_in_words(&[
         (counts.unchecked, "unchecked"),

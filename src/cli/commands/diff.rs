@@ -1,6 +1,7 @@
 //! `veritar diff`: compares two archives, listings or receipts, or an archive with a directory.
 
 mod directory;
+mod patterns;
 mod since;
 
 use std::ffi::OsString;
@@ -15,7 +16,7 @@ use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
     Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
-    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, TimeRange, TooManyMembers,
+    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, TooManyMembers,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -84,9 +85,10 @@ pub(crate) struct Diff {
     ///
     /// Give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, @SECONDS since 1970, or `now`. A time
     /// without a zone is local time. Files that changed after this time are not compared. By default, veritar takes the
-    /// time from the receipt, the file name or the modification time of the archive.
+    /// time from the receipt, the file name or the modification time of the archive. Give `now` if the directory is a
+    /// restored copy. It must then also have every member of the archive.
     #[arg(long, value_name = "TIME", value_parser = since::parse, help_heading = DIRECTORY_HEADING)]
-    pub(crate) since: Option<TimeRange>,
+    pub(crate) since: Option<since::Since>,
     /// The matching directory inside the archive
     ///
     /// Give `.` for the top level of the archive. By default, veritar finds this directory by comparing the names,

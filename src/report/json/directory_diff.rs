@@ -54,13 +54,15 @@ struct CountsObject {
     /// Missing directories, without those inside other missing directories.
     missing_directories: u64,
     different: u64,
+    /// Files and empty directories that only the archive has, with `--since now`.
+    lost: u64,
     uncertain: u64,
     /// Uncertain directories, without those inside other directories that the archive lacks.
     uncertain_directories: u64,
     /// Files and directories that could not be compared.
     unchecked: u64,
     newer: u64,
-    /// Files that only the archive has.
+    /// Files that only the archive has, without `--since now`.
     deleted: u64,
     /// Files that the archive has with the same content.
     same: u64,
@@ -70,9 +72,9 @@ struct CountsObject {
 
 #[derive(Debug, Serialize, JsonSchema)]
 struct DifferenceObject<'a> {
-    /// `missing`, `different`, `uncertain`, `unchecked`, `newer` or `metadata`.
+    /// `missing`, `different`, `lost`, `uncertain`, `unchecked`, `newer` or `metadata`.
     state: &'static str,
-    /// The file or directory on the disk. Its path is relative to the compared directory.
+    /// The file or directory on the disk, or the member if it is lost. Its path is relative to the compared directory.
     file: MemberObject<'a>,
     /// The member at the corresponding path. Absent if there is none, and in the state `unchecked`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -128,6 +130,7 @@ impl CountsObject {
             missing: counts.missing,
             missing_directories: counts.missing_directories,
             different: counts.different,
+            lost: counts.lost,
             uncertain: counts.uncertain,
             uncertain_directories: counts.uncertain_directories,
             unchecked: counts.unchecked,

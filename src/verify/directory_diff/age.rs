@@ -25,7 +25,7 @@ pub(super) enum Placement {
     Unconfirmed,
     /// The timestamps suggest a move, but they have another possible explanation.
     Doubtful,
-    /// The directory was created, renamed or moved there later.
+    /// The directory, or one above it, was created later.
     New,
 }
 
@@ -86,6 +86,11 @@ impl Timeline {
         }
     }
 
+    /// Whether a file was provably created after the start. Its other times only show that it has changed since then.
+    pub(super) fn is_born_later(&self, file: &FileStatus) -> bool {
+        file.born.is_some_and(|born| self.age(born) == Age::After)
+    }
+
     /// Returns when a file last changed. A modification time in the future was set by a program, and is ignored.
     pub(super) fn last_change(&self, file: &FileStatus) -> Age {
         let changed = self.age(file.changed);
@@ -105,22 +110,21 @@ impl Timeline {
     /// Decides whether `directory` was in `parent` when the backup began. `is_recognised` says whether the archive has
     /// a directory at that path with some of the same content.
     pub(super) fn placement(&self, directory: &FileStatus, parent: &FileStatus, is_recognised: bool) -> Placement {
-        let named = self.last_naming(directory, parent);
-        if named == Age::Before {
+        if self.last_naming(directory, parent) == Age::Before {
             return Placement::Old;
         }
-        if directory.born.is_some_and(|born| self.age(born) == Age::After) {
+        if self.is_born_later(directory) {
             return Placement::New;
         }
 
         // Adding or removing a file sets both times of a directory. A move sets only its ctime, and changes the parent.
+        // But `chmod` and a new file in the parent leave the same traces, so they do not prove a move.
         let is_only_ctime_new = self.age(directory.modified) < self.age(directory.changed);
         let has_parent_changed = nanoseconds(directory.changed) <= nanoseconds(parent.changed) + KERNEL_TICK.as_nanos();
         let looks_moved = is_only_ctime_new && has_parent_changed;
         match (looks_moved, is_recognised) {
             (false, true) => Placement::Old,
             (false, false) => Placement::Unconfirmed,
-            (true, false) if named == Age::After => Placement::New,
             (true, _) => Placement::Doubtful,
         }
     }

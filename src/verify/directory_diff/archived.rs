@@ -2,20 +2,19 @@
 
 use std::borrow::Cow;
 
-use veritar_core::{EntryKind, HashIndex, Timestamp, base_name, normalized, to_u64};
+use veritar_archive::FileStatus;
+use veritar_core::{EntryKind, Timestamp, normalized, to_u64};
 
 use super::age::nanoseconds;
 use crate::compare::members::{ComparedMember, MemberTable, TooManyMembers};
 
-/// The memory for each member in addition to the table: its place in the sorted list, and its flag during the walk.
-const EXTRA_MEMBER_BYTES: usize = 5;
+/// The memory for each member in addition to the table: its places in three sorted lists, and two flags.
+const EXTRA_MEMBER_BYTES: usize = 14;
 
 /// Collects the members of an archive or listing for [`compare_directory`](super::compare_directory).
 #[derive(Debug)]
 pub struct ArchivedMembers {
     table: MemberTable,
-    /// The last name, the size and the modification time of each member. They identify a file that has moved.
-    signatures: HashIndex<()>,
     count: usize,
     has_directories: bool,
     max_bytes: u64,
@@ -24,13 +23,7 @@ pub struct ArchivedMembers {
 impl ArchivedMembers {
     /// Creates an empty collection. The entire comparison may use `max_bytes` of memory.
     pub fn new(max_bytes: u64) -> Self {
-        Self {
-            table: MemberTable::default(),
-            signatures: HashIndex::default(),
-            count: 0,
-            has_directories: false,
-            max_bytes,
-        }
+        Self { table: MemberTable::default(), count: 0, has_directories: false, max_bytes }
     }
 
     /// Takes the next member.
@@ -46,8 +39,6 @@ impl ArchivedMembers {
 
         self.has_directories |= member.kind == EntryKind::Directory;
         self.count += 1;
-        let signature = self.signatures.hash((base_name(&member.path), member.size, member.mtime.seconds));
-        self.signatures.insert(signature, ());
         let is_stored = self.table.insert(&member);
         if is_stored && self.held_bytes() <= self.max_bytes { Ok(()) } else { Err(TooManyMembers) }
     }
@@ -67,7 +58,7 @@ impl ArchivedMembers {
     }
 
     fn held_bytes(&self) -> u64 {
-        to_u64(self.table.held_bytes() + self.signatures.held_bytes() + self.count * EXTRA_MEMBER_BYTES)
+        to_u64(self.table.held_bytes() + self.count * EXTRA_MEMBER_BYTES)
     }
 }
 
@@ -134,16 +125,17 @@ impl ArchivedTree {
         self.members.has_directories
     }
 
-    /// Whether any directory in the archive has a member with this name, size and modification time.
-    pub(super) fn has_anywhere(&self, name: &[u8], size: u64, modified: Timestamp) -> bool {
-        let signatures = &self.members.signatures;
-        signatures.get(signatures.hash((name, size, modified.seconds))).is_some()
-    }
-
     /// Returns the latest modification time of any member. Times after `now` are wrong, and are ignored.
     pub(super) fn newest_time(&self, now: jiff::Timestamp) -> Option<jiff::Timestamp> {
         let times = self.sorted.iter().filter_map(|index| self.get(*index)).map(|member| nanoseconds(member.mtime));
         let newest = times.filter(|time| (0..=now.as_nanosecond()).contains(time)).max()?;
         jiff::Timestamp::from_nanosecond(newest).ok()
     }
+}
+
+/// Whether a file has the type, the size and the modification time of `member`.
+pub(super) fn has_same_header(file: &FileStatus, member: &ComparedMember<'_>) -> bool {
+    let whole_seconds = Timestamp { nanoseconds: 0, ..file.modified };
+    let has_same_time = member.mtime == file.modified || member.mtime == whole_seconds;
+    file.kind == Some(member.kind) && file.size == member.size && has_same_time
 }

@@ -17,7 +17,7 @@ const MAX_THREADS: usize = 32;
 /// The number of files that may wait for a thread. Each of them is open, and many systems allow 1,024 open files.
 const QUEUED_FILES: usize = 64;
 
-const BUFFER_BYTES: usize = 256 << 10;
+pub(super) const BUFFER_BYTES: usize = 256 << 10;
 
 /// The result of hashing one file.
 pub(super) enum Hashed {
@@ -105,25 +105,33 @@ impl<T> Job<T> {
     }
 
     fn hash(&mut self, buffer: &mut [u8], progress: &Progress) -> io::Result<Hashed> {
-        let mut hasher = DigestHasher::new(HashAlgorithms::SHA256);
         // A file that keeps growing must not be read for ever.
-        let mut content = self.file.by_ref().take(self.listed.size);
-        let read = loop {
-            match content.read(buffer) {
-                Ok(0) => break Ok(()),
-                Ok(bytes) => {
-                    hasher.update(&buffer[..bytes]);
-                    progress.add_file_bytes(to_u64(bytes));
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => break Err(error),
-            }
-        };
-
+        let digest = hash_beginning(&mut self.file, self.listed.size, buffer, progress);
         if self.file.status()? != self.listed {
             return Ok(Hashed::Changed);
         }
-        read?;
-        Ok(Hashed::Sha256(hasher.finish().sha256.unwrap_or_default()))
+        digest.map(Hashed::Sha256)
+    }
+}
+
+/// Returns the SHA-256 of the first `bytes` of `file`.
+pub(super) fn hash_beginning(
+    file: &mut DiskFile,
+    bytes: u64,
+    buffer: &mut [u8],
+    progress: &Progress,
+) -> io::Result<[u8; 32]> {
+    let mut hasher = DigestHasher::new(HashAlgorithms::SHA256);
+    let mut content = file.by_ref().take(bytes);
+    loop {
+        match content.read(buffer) {
+            Ok(0) => return Ok(hasher.finish().sha256.unwrap_or_default()),
+            Ok(read) => {
+                hasher.update(&buffer[..read]);
+                progress.add_file_bytes(to_u64(read));
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
     }
 }

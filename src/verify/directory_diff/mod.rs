@@ -5,15 +5,17 @@
 //!       archived.rs               start.rs               prefix.rs          walk.rs, age.rs        result.rs
 //! ```
 //! The directory has usually changed since the backup. A file is therefore only a fault of the backup if it was
-//! provably there, in its present state, when the backup began. If it provably changed later, it is *newer*. All other
-//! mismatches are *uncertain*.
+//! provably there, in its present state, when the backup began. If it provably changed later, it is *newer*. For a file
+//! that the archive lacks, that takes a later birth time, or the evidence of a move that `origin.rs` looks for. All
+//! other mismatches are *uncertain*.
 //!
 //! The members are kept in memory, and the directory is walked afterwards. A file is only read if the archive has a
-//! member of the same size at its path.
+//! member of the same size at its path, or a member that the file may have been before a move.
 
 mod age;
 mod archived;
 mod hashing;
+mod origin;
 mod own_files;
 mod prefix;
 mod result;
@@ -44,6 +46,10 @@ pub struct DirectoryOptions<'a> {
     pub prefix: Option<&'a [u8]>,
     /// The sources for the start time of the backup.
     pub clues: StartClues<'a>,
+    /// Whether `directory` is a copy of the archive, such as a restored one, and so must have every member.
+    pub is_copy: bool,
+    /// Whether the members come from a listing instead of an archive.
+    pub is_listing: bool,
     /// Selects files by their paths relative to `directory`.
     pub filter: &'a PathFilter,
     /// The properties that are not compared.

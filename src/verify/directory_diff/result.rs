@@ -14,6 +14,8 @@ pub enum FileState {
     Missing,
     /// It has not changed since the backup began, but the member has another type, content or link target.
     Different,
+    /// The directory is a copy of the archive, and lacks this member.
+    Lost,
     /// The archive lacks it or has another version, and it may have changed after the backup began.
     Uncertain,
     /// It could not be compared, for example because it is unreadable.
@@ -30,6 +32,7 @@ impl FileState {
         match self {
             Self::Missing => "missing",
             Self::Different => "different",
+            Self::Lost => "lost",
             Self::Uncertain => "uncertain",
             Self::Unchecked => "unchecked",
             Self::Newer => "newer",
@@ -47,6 +50,8 @@ pub struct DirectoryCounts {
     pub missing_directories: u64,
     /// Files that are [`FileState::Different`].
     pub different: u64,
+    /// Files and empty directories that are [`FileState::Lost`].
+    pub lost: u64,
     /// Files that are [`FileState::Uncertain`].
     pub uncertain: u64,
     /// Uncertain directories, without those inside other directories that the archive lacks.
@@ -55,7 +60,7 @@ pub struct DirectoryCounts {
     pub unchecked: u64,
     /// Files that are [`FileState::Newer`].
     pub newer: u64,
-    /// Files that only the archive has.
+    /// Files that only the archive has, unless they are lost.
     pub deleted: u64,
     /// Files that the archive has with the same content.
     pub same: u64,
@@ -64,9 +69,9 @@ pub struct DirectoryCounts {
 }
 
 impl DirectoryCounts {
-    /// Whether the backup provably lacks something.
+    /// Whether the backup provably lacks something, or a copy of it does.
     pub fn has_faults(&self) -> bool {
-        self.missing + self.missing_directories + self.different > 0
+        self.missing + self.missing_directories + self.different + self.lost > 0
     }
 
     /// Whether there are mismatches that may or may not be faults of the backup.
@@ -84,6 +89,7 @@ impl DirectoryCounts {
             FileState::Missing if is_directory => &mut self.missing_directories,
             FileState::Missing => &mut self.missing,
             FileState::Different => &mut self.different,
+            FileState::Lost => &mut self.lost,
             FileState::Uncertain if is_directory => &mut self.uncertain_directories,
             FileState::Uncertain => &mut self.uncertain,
             FileState::Unchecked => &mut self.unchecked,
@@ -199,7 +205,7 @@ pub(super) fn is_content(property: &Property) -> bool {
 pub struct FileDifference<'a> {
     /// The result for this file or directory.
     pub state: FileState,
-    /// The file on the disk. Its path is relative to the compared directory.
+    /// The file on the disk, or the member if it is lost. Its path is relative to the compared directory.
     pub file: ComparedMember<'a>,
     /// The member at the corresponding path. It is also `None` if the state is [`FileState::Unchecked`].
     pub member: Option<ComparedMember<'a>>,

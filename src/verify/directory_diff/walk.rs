@@ -4,19 +4,21 @@ use std::borrow::Cow;
 use std::io;
 
 use veritar_archive::{DiskDirectory, FileStatus};
-use veritar_core::{Entry, EntryKind, Timestamp, to_usize};
+use veritar_core::{Entry, EntryKind, to_usize};
 
 use super::DirectoryOptions;
 use super::age::{Age, Placement, Timeline};
-use super::archived::ArchivedTree;
+use super::archived::{ArchivedTree, has_same_header};
 use super::hashing::{FileHasher, Hashed};
+use super::origin::{Origins, Stray};
 use super::own_files::OwnFiles;
 use super::prefix::{Alignment, joined};
 use super::result::{AbsentFiles, Detail, FileState, Results, is_content};
 use super::start::BackupStart;
 use crate::compare::members::{ComparedMember, Property, TooManyMembers};
 
-const NO_DIGEST: &str = "the member has no digest; for a listing, write it with `--hash sha256`";
+const NO_DIGEST: &str = "the listing has no digest of this member; write the listing with `--hash sha256`";
+const UNREAD_MEMBER: &str = "the member is truncated or could not be read; check the archive with `veritar verify`";
 const FOLLOWED_LINK: &str = "the archive has a copy of the target of this link, as `tar --dereference` stores it";
 
 /// Compares everything below `root`, which has the given `status`.
@@ -29,20 +31,22 @@ pub(super) fn walk(
     options: &DirectoryOptions<'_>,
 ) -> Result<Results, TooManyMembers> {
     options.progress.start_walking();
+    let timeline = Timeline::new(start.range, options.clues.now);
     let mut walker = Walker {
         archive,
         alignment,
         options,
         own_files: OwnFiles::new(options.archive_paths),
+        origins: Origins::new(archive, alignment, options, timeline),
         file_system: status.file_system,
         is_accounted_for: vec![false; archive.index_count()],
         absent: None,
         results: Results::new(options.ignored, archive.free_bytes()),
     };
 
-    let root = walker.enter_root(root, status, Timeline::new(start.range, options.clues.now))?;
+    let root = walker.enter_root(root, status, timeline)?;
     std::thread::scope(|scope| walker.walk_tree(root, FileHasher::new(scope, options.threads, options.progress)))?;
-    walker.count_deleted();
+    walker.add_deleted()?;
     Ok(walker.results)
 }
 
@@ -95,6 +99,7 @@ struct Walker<'a> {
     alignment: &'a Alignment,
     options: &'a DirectoryOptions<'a>,
     own_files: OwnFiles,
+    origins: Origins<'a>,
     /// The file system of the compared directory.
     file_system: u64,
     /// Whether each member, by its index, is on the disk or in a place that was not examined.
@@ -176,6 +181,10 @@ impl<'a> Walker<'a> {
         let mut level = self.list(directory, status, path, parent.timeline)?;
         let placement = parent.timeline.placement(&status, &parent.status, level.is_recognised);
         level.placement = placement.below(parent.placement, level.is_recognised);
+        if let Some((index, _)) = self.member_at(&level.path).filter(|(_, member)| member.kind == EntryKind::Directory)
+        {
+            self.is_accounted_for[to_usize(index)] = true;
+        }
         if self.absent.is_some() {
             return Ok(level);
         }
@@ -300,13 +309,15 @@ impl<'a> Walker<'a> {
         let has_old_files = absent.files.missing + absent.files.uncertain > 0;
         let is_expected_in_archive =
             self.archive.stores_directories() && !absent.holds_archive && self.options.filter.matches(&level.path);
-        let may_be_old = level.status.born.is_some() && !absent.has_moved_files;
+        let directory = describe(&level.path, &level.status, b"");
+        let may_be_left_out = is_expected_in_archive && !absent.has_moved_files;
         let state = match level.placement.age() {
             Age::Before if has_old_files || is_expected_in_archive => FileState::Missing,
-            Age::Uncertain if has_old_files || (is_expected_in_archive && may_be_old) => FileState::Uncertain,
+            _ if has_old_files => FileState::Uncertain,
+            Age::Uncertain if may_be_left_out && !self.origins.is_moved_directory(&directory) => FileState::Uncertain,
             _ => return Ok(()),
         };
-        self.results.add(&describe(&level.path, &level.status, b""), state, Detail::AbsentDirectory(absent.files))
+        self.results.add(&directory, state, Detail::AbsentDirectory(absent.files))
     }
 
     /// Compares anything that is not a directory.
@@ -333,9 +344,13 @@ impl<'a> Walker<'a> {
 
         let link = if status.kind == Some(EntryKind::Symlink) { directory.read_link(name) } else { Ok(Vec::new()) };
         let file = describe(path, status, link.as_deref().unwrap_or_default());
-        let Some((index, member)) = found else { return self.add_absent(parent, child, &file) };
+        let stray = Stray { file: &file, status, directory, name };
+        let Some((index, member)) = found else { return self.add_absent(parent, &stray) };
         let age = parent.timeline.last_change(status).max(parent.placement.age());
-        if age == Age::After {
+        // One archived directory may have taken the place of another, as in a rotation of snapshots.
+        let is_other_version = (member.size, member.mtime.seconds) != (file.size, file.mtime.seconds);
+        let may_be_moved = parent.placement.age() == Age::Uncertain && is_other_version;
+        if age == Age::After || (may_be_moved && self.origins.is_moved_file(&stray)) {
             return self.results.add(&file, FileState::Newer, Detail::Member(index));
         }
         if let Err(error) = link {
@@ -353,7 +368,8 @@ impl<'a> Walker<'a> {
             return self.conclude(&pair);
         }
         if member.sha256.is_none() {
-            return self.add_unchecked(&pair.file, NO_DIGEST.to_owned());
+            let reason = if self.options.is_listing { NO_DIGEST } else { UNREAD_MEMBER };
+            return self.add_unchecked(&pair.file, reason.to_owned());
         }
         match directory.open_file(name) {
             Ok(content) => hasher.submit(content, *status, pair),
@@ -362,22 +378,23 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
-    /// Records a file that has no member.
-    fn add_absent(&mut self, parent: &Level, child: &Child, file: &ComparedMember<'_>) -> Result<(), TooManyMembers> {
+    /// Records a file that has no member. A late change does not make it newer, because the backup may have left out a
+    /// file that is still in use.
+    fn add_absent(&mut self, parent: &Level, stray: &Stray<'_>) -> Result<(), TooManyMembers> {
+        let (file, status) = (stray.file, stray.status);
         if self.is_disposable_database_file(file) {
             return Ok(());
         }
 
-        let Child { name, status } = child;
-        let placed = parent.placement.age();
-        let is_moved = placed == Age::Uncertain
-            && self.absent.is_some()
-            && self.archive.has_anywhere(name, status.size, status.modified);
-        let state = match parent.timeline.last_naming(status, &parent.status).max(placed) {
-            _ if is_moved => FileState::Newer,
-            Age::Before => FileState::Missing,
-            Age::Uncertain => FileState::Uncertain,
-            Age::After => FileState::Newer,
+        let age = parent.timeline.last_naming(status, &parent.status).max(parent.placement.age());
+        let (state, is_moved) = if age == Age::Before {
+            (FileState::Missing, false)
+        } else if parent.timeline.is_born_later(status) {
+            (FileState::Newer, false)
+        } else if self.origins.is_moved_file(stray) || self.origins.is_grown_and_moved(stray) {
+            (FileState::Newer, true)
+        } else {
+            (FileState::Uncertain, false)
         };
 
         let Some(absent) = &mut self.absent else { return self.results.add(file, state, Detail::Absent) };
@@ -457,24 +474,34 @@ impl<'a> Walker<'a> {
         }
     }
 
-    fn count_deleted(&mut self) {
-        for index in self.archive.below(&self.alignment.prefix) {
-            let Some(member) = self.archive.get(*index) else { continue };
-            let is_file = !matches!(member.kind, EntryKind::Directory | EntryKind::Other);
-            if is_file && !self.is_accounted_for[to_usize(*index)] {
-                let is_selected =
-                    self.alignment.disk_path(&member.path).is_some_and(|path| self.options.filter.matches(&path));
-                self.results.counts.deleted += u64::from(is_selected);
+    /// Counts the files that only the archive has. If the directory is a copy, they are faults, and are named.
+    fn add_deleted(&mut self) -> Result<(), TooManyMembers> {
+        let archive = self.archive;
+        for index in archive.below(&self.alignment.prefix) {
+            if self.is_accounted_for[to_usize(*index)] {
+                continue;
+            }
+            let Some(member) = archive.get(*index) else { continue };
+            let Some(path) = self.alignment.disk_path(&member.path) else { continue };
+            let is_reported = match member.kind {
+                // The members below a directory already stand for it.
+                EntryKind::Directory => self.options.is_copy && archive.below(&member.path).is_empty(),
+                EntryKind::Other => false,
+                _ => true,
+            };
+            if !is_reported || !self.options.filter.matches(&path) {
+                continue;
+            }
+
+            if self.options.is_copy {
+                let lost = ComparedMember { path, ..member.clone() };
+                self.results.add(&lost, FileState::Lost, Detail::Member(*index))?;
+            } else {
+                self.results.counts.deleted += 1;
             }
         }
+        Ok(())
     }
-}
-
-/// Whether a file has the type, the size and the modification time of `member`.
-fn has_same_header(file: &FileStatus, member: &ComparedMember<'_>) -> bool {
-    let whole_seconds = Timestamp { nanoseconds: 0, ..file.modified };
-    let has_same_time = member.mtime == file.modified || member.mtime == whole_seconds;
-    file.kind == Some(member.kind) && file.size == member.size && has_same_time
 }
 
 /// Describes a file on the disk like a member. `link` is the target of a symbolic link.

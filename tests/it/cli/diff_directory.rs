@@ -29,6 +29,15 @@ fn boundary() -> String {
     format!("@{}.{:09}", since_epoch.as_secs(), since_epoch.subsec_nanos())
 }
 
+/// Whether the file system stores when files were created. Prints that the test is skipped if it does not.
+fn has_birth_times() -> bool {
+    let has_birth_times = scratch().path().metadata().unwrap().created().is_ok();
+    if !has_birth_times {
+        println!("skipped: the file system does not store when files were created");
+    }
+    has_birth_times
+}
+
 /// The exit code and the JSON report of a comparison.
 struct Report {
     code: i32,
@@ -52,11 +61,11 @@ impl Report {
         files.map(|file| format!("{}{}", file["path"].as_str().unwrap(), slash(file))).collect()
     }
 
-    /// Asserts the exit code, and all paths that are missing, different, uncertain or unchecked.
+    /// Asserts the exit code, and all paths that are missing, different, lost, uncertain or unchecked.
     #[track_caller]
     fn assert(&self, code: i32, problems: &[&str]) -> &Self {
         let mut found = Vec::new();
-        for state in ["missing", "different", "uncertain", "unchecked"] {
+        for state in ["missing", "different", "lost", "uncertain", "unchecked"] {
             found.extend(self.paths(state).iter().map(|path| format!("{state} {path}")));
         }
         let found: Vec<&str> = found.iter().map(String::as_str).collect();
@@ -80,6 +89,9 @@ fn diff(shell: &Shell, arguments: &str) -> Report {
 
 #[test]
 fn a_wrong_exclusion_is_found_and_later_changes_do_not_fail() {
+    if !has_birth_times() {
+        return;
+    }
     let shell = Shell::new(APP);
     let since = format!("--since {}", boundary());
     shell.ok("tar -C srv -czf good.tgz app && tar -C srv -czf bad.tgz --exclude uploads app
@@ -146,24 +158,83 @@ fn what_archives_do_not_store_is_no_fault() {
 }
 
 #[test]
-fn moved_directories_are_no_fault() {
+fn a_move_needs_evidence_in_the_archive() {
+    if !has_birth_times() {
+        return;
+    }
     let shell = Shell::new(APP);
-    shell.ok(
-        "mkdir -p outside/deep next srv/app/{current,busy} && echo a > outside/deep/a && echo b > srv/app/busy/b
-        echo 1 > srv/app/current/version && echo 2.0 > next/version && echo 2 > next/added && touch -d 2020-01-01 next",
-    );
+    shell.ok("mkdir -p outside/deep next srv/app/{current,busy,empty}
+        echo a > outside/deep/a && echo b > srv/app/busy/b
+        echo 1 > srv/app/current/version && echo 2.0 > next/version && echo 2 > next/added
+        touch -d 2020-01-01 next && touch -d 2021-01-01 srv/app/empty");
     let arguments = format!("a.tar srv/app --since {}", boundary());
-    shell.ok("tar -C srv -cf a.tar app && cd srv/app && mv uploads renamed && mv ../../outside .
-        rm -r current && mv ../../next current && mv busy working && touch working/new");
-    assert_eq!(diff(&shell, &arguments).assert(0, &[]).count("newer"), 7);
+    shell.ok("tar -C srv -cf a.tar app && cd srv/app
+        mv uploads renamed && mv empty void && mv busy working && touch working/new");
+    assert_eq!(diff(&shell, &arguments).assert(0, &[]).count("newer"), 4);
+
+    // A directory from elsewhere looks like one that was left out, and whose mode has changed since.
+    shell.ok("cd srv/app && mv ../../outside . && rm -r current && mv ../../next current");
+    let uncertain =
+        ["uncertain current/added", "uncertain current/version", "uncertain outside/", "uncertain outside/deep/a"];
+    diff(&shell, &arguments).assert(3, &uncertain);
+}
+
+#[test]
+fn rotated_logs_and_read_mail_are_newer_but_do_not_excuse_other_files() {
+    if !has_birth_times() {
+        return;
+    }
+    let shell = Shell::new(
+        "mkdir -p s/{new,cur,up} && cd s && echo 1 > i && echo 2 > d.db && echo 3 > up/old && echo 4 > new/mail
+        echo 5 > a.log && echo 6 > a.log.1 && echo 7 > b.log && touch c.log && echo 8 > d",
+    );
+    let since = boundary();
+    shell.ok("tar -cf good.tar s && tar -cf bad.tar --exclude d.db --exclude up s && cd s
+        for log in a b c; do echo more >> $log.log; done
+        mv a.log.1 a.log.2 && mv a.log a.log.1 && mv b.log b-1.log && mv c.log c.log.1 && touch {a,b,c}.log
+        mv new/mail cur/mail:2,S && echo row >> d.db && rm d && chmod 750 up && touch pid");
+
+    diff(&shell, &format!("good.tar s --since {since}")).assert(0, &[]);
+    let uncertain = ["uncertain d.db", "uncertain up/", "uncertain up/old"];
+    diff(&shell, &format!("bad.tar s --since {since}")).assert(3, &uncertain);
+}
+
+#[test]
+fn a_copy_must_have_every_member() {
+    let shell = Shell::new(APP);
+    shell.ok("mkdir srv/app/empty copy && tar -C srv/app -cf a.tar . && tar -C copy -xf a.tar");
+    diff(&shell, "a.tar copy --since now").assert(0, &[]);
+
+    shell.ok("rm -r copy/{app.yml,empty,uploads/2025}");
+    let lost = ["lost app.yml", "lost empty/", "lost uploads/2025/logo.svg"];
+    assert_eq!(diff(&shell, "a.tar copy --since now").assert(1, &lost).count("lost"), 3);
+    diff(&shell, "a.tar copy --since now --exclude uploads").assert(1, &lost[..2]);
+    assert!(shell.fails("veritar diff a.tar copy --since now", 1, &[]).contains("uploads/2025/logo.svg"));
+}
+
+#[test]
+fn advice_fits_the_mistake() {
+    let shell = Shell::new(APP);
+    shell.ok("tar -C srv -cf a.tar --exclude uploads app && mkdir big && seq 9999 > big/file
+        tar -cf big.tar big && head -c 5000 big.tar > short.tar");
+
+    let compare = |pattern: &str| format!("veritar diff a.tar srv/app --since now --exclude {pattern}");
+    for pattern in ["app/uploads", "srv/app/uploads/", "$PWD/srv/app/uploads"] {
+        shell.fails(&compare(pattern), 1, &["relative", "./uploads"]);
+    }
+    let (code, _, error) = shell.run(&compare("/uploads"));
+    assert_eq!((code, error.as_str()), (0, ""));
+
+    let text = shell.fails("veritar diff short.tar big --since now", 1, &[]);
+    assert!(text.contains("unchecked") && !text.contains("--hash"), "{text}");
 }
 
 #[test]
 fn changes_do_not_hide_a_wrong_exclusion() {
-    let shell = Shell::new(APP);
-    if scratch().path().metadata().unwrap().created().is_err() {
-        return println!("skipped: the file system does not store when files were created");
+    if !has_birth_times() {
+        return;
     }
+    let shell = Shell::new(APP);
     let since = boundary();
     let arguments = |archive| format!("{archive} srv/app --since {since}");
     shell.ok("tar -C srv -cf file.tar --exclude logo.svg app && tar -C srv -cf directory.tar --exclude 2025 app");
@@ -172,11 +243,12 @@ fn changes_do_not_hide_a_wrong_exclusion() {
     shell.ok("echo more >> srv/app/uploads/2025/logo.svg");
     diff(&shell, &arguments("file.tar")).assert(1, &["missing uploads/2025/logo.svg"]);
     shell.ok("touch srv/app/uploads/2025/new");
-    diff(&shell, &arguments("directory.tar")).assert(1, &["missing uploads/2025/"]);
+    diff(&shell, &arguments("directory.tar")).assert(1, &["missing uploads/2025/", "uncertain uploads/2025/logo.svg"]);
 
     // Now the directory could also have been moved there.
     shell.ok("touch srv/app/uploads/new");
-    diff(&shell, &arguments("directory.tar")).assert(3, &["uncertain uploads/2025/"]);
+    diff(&shell, &arguments("directory.tar"))
+        .assert(3, &["uncertain uploads/2025/", "uncertain uploads/2025/logo.svg"]);
 }
 
 #[test]
@@ -197,6 +269,9 @@ fn the_receipt_only_counts_for_its_own_archive() {
 
 #[test]
 fn a_vague_start_makes_changes_uncertain() {
+    if !has_birth_times() {
+        return;
+    }
     let shell = Shell::new("mkdir app && echo old > app/excluded");
     boundary();
     shell.ok("touch app/kept && tar -cf good.tar app && tar -cf bad.tar --exclude excluded app");
@@ -218,9 +293,7 @@ fn a_vague_start_makes_changes_uncertain() {
     }
 
     // The archive has a file that was created after the excluded one, so tar must have seen both.
-    if scratch().path().metadata().unwrap().created().is_ok() {
-        diff(&shell, "bad.tar app").assert(1, &["missing excluded"]);
-    }
+    diff(&shell, "bad.tar app").assert(1, &["missing excluded"]);
 }
 
 #[test]
@@ -314,6 +387,10 @@ struct GeneratedTree {
     /// The files that the generator may change. Each directory also has a file `fixed`, which it leaves alone.
     files: Vec<String>,
     expected: BTreeMap<String, &'static str>,
+    /// The files that the archive has.
+    archived: BTreeSet<String>,
+    /// The files and directories that the archive leaves out.
+    excluded: Vec<String>,
     deleted: u64,
     /// The commands that have not run yet.
     script: String,
@@ -322,7 +399,16 @@ struct GeneratedTree {
 impl GeneratedTree {
     fn new(seed: u64) -> Self {
         let (random, directories, expected) = (Random::new(seed), vec!["app".to_owned()], BTreeMap::new());
-        let mut tree = Self { random, directories, files: Vec::new(), expected, deleted: 0, script: String::new() };
+        let mut tree = Self {
+            random,
+            directories,
+            files: Vec::new(),
+            expected,
+            archived: BTreeSet::new(),
+            excluded: Vec::new(),
+            deleted: 0,
+            script: String::new(),
+        };
         for number in 0..8 {
             let parent = tree.any_directory();
             tree.directories.push(format!("{parent}/d{number}"));
@@ -384,6 +470,33 @@ impl GeneratedTree {
         let options: String =
             excluded.iter().map(|path| format!(" --exclude {}", path.rsplit('/').next().unwrap())).collect();
         self.script += &format!("tar --format {format} -cf a.tar{options} {operands}\n");
+        self.archived = self.paths("same").iter().map(|path| format!("app/{path}")).collect();
+        self.excluded = excluded;
+    }
+
+    /// Changes some of what was excluded together with its parent, so that the timestamps no longer show its age.
+    fn use_excluded(&mut self) {
+        for path in std::mem::take(&mut self.excluded) {
+            if self.random.below(2) == 0 {
+                continue;
+            }
+            let is_appended = self.expected.contains_key(&path) && self.random.below(2) == 0;
+            let change = if is_appended { "echo more >>" } else { "chmod 750" };
+            self.script += &format!("{change} {path}; touch {path}-journal; rm {path}-journal\n");
+            for (file, state) in &mut self.expected {
+                if format!("{file}/").starts_with(&format!("{path}/")) {
+                    *state = "uncertain";
+                }
+            }
+        }
+    }
+
+    /// Appends to a file, renames it, and creates a new one in its place.
+    fn rotate(&mut self) {
+        let Some(path) = self.take_file() else { return };
+        self.script += &format!("echo more >> {path}; mv {path} {path}.1\n");
+        self.expected.insert(format!("{path}.1"), "newer");
+        self.write(&path, "newer");
     }
 
     /// Changes and adds files, which then have the states `changed` and `added`.
@@ -400,8 +513,10 @@ impl GeneratedTree {
         self.script += &format!("mv {from} {from}-renamed\n");
         for path in files {
             let state = self.expected.remove(&path).unwrap();
-            self.deleted += u64::from(state != "missing");
-            self.expected.insert(path.replacen(from, &format!("{from}-renamed"), 1), "newer");
+            self.deleted += u64::from(self.archived.contains(&path));
+            // Only a file that the archive has with the same content is known to have moved.
+            let state = if state == "same" { "newer" } else { "uncertain" };
+            self.expected.insert(path.replacen(from, &format!("{from}-renamed"), 1), state);
         }
     }
 
@@ -427,6 +542,9 @@ impl GeneratedTree {
 
 #[test]
 fn generated_changes_get_the_states_that_the_generator_expects() {
+    if !has_birth_times() {
+        return;
+    }
     for seed in 0..by_tier(12, 500) {
         let mut tree = GeneratedTree::new(seed);
         tree.archive_with_exclusions();
@@ -434,18 +552,22 @@ fn generated_changes_get_the_states_that_the_generator_expects() {
         tree.change_files("different", "missing");
         let shell = Shell::new(&std::mem::take(&mut tree.script));
         let since = boundary();
+        tree.use_excluded();
         tree.move_and_delete();
+        tree.rotate();
         tree.change_files("newer", "newer");
         shell.ok(&tree.script);
 
         let report = diff(&shell, &format!("a.tar app --since {since} --threads {}", 1 + seed % 3));
         for state in ["missing", "different", "newer", "uncertain", "unchecked"] {
             let mut found = report.paths(state);
-            found.retain(|path| state != "missing" || !path.ends_with('/'));
+            found.retain(|path| !["missing", "uncertain"].contains(&state) || !path.ends_with('/'));
             assert_eq!(found, tree.paths(state), "seed {seed}, {state}");
         }
         let has_faults = tree.expected.values().any(|state| ["missing", "different"].contains(state));
-        let expected = (i32::from(has_faults), tree.paths("same").len() as u64, tree.deleted);
+        let code_without_faults = if tree.paths("uncertain").is_empty() { 0 } else { 3 };
+        let code = if has_faults { 1 } else { code_without_faults };
+        let expected = (code, tree.paths("same").len() as u64, tree.deleted);
         assert_eq!((report.code, report.count("same"), report.count("deleted")), expected, "seed {seed}");
     }
 }

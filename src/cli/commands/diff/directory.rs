@@ -16,6 +16,7 @@ use veritar_verify::{
     Progress, Record, StartClues, TimeRange, absolute_paths, compare_directory, sidecar_receipt, sidecar_records,
 };
 
+use super::patterns::warn_unless_relative;
 use super::{Diff, Side, SideContent, SideReader, ignored};
 use crate::cli::args::{ReportFormat, options};
 use crate::cli::read::inspect;
@@ -33,11 +34,16 @@ pub(super) fn run(
     filter: &PathFilter,
 ) -> Result<Exit, CliError> {
     let args = reader.args;
-    if args.since.is_some_and(|since| since.earliest > Timestamp::now()) {
+    let given = args.since.map(|since| since.range);
+    if given.is_some_and(|given| given.earliest > Timestamp::now()) {
         output::print_warning("--since is in the future, so every change after the backup counts as a fault");
     }
+    warn_unless_relative(&args.exclude, directory);
+    warn_unless_relative(&args.only, directory);
+
     let file = if archive.is_standard_input() { Some(Path::new(STANDARD_INPUT)) } else { archive.file() };
     let side = open(archive, &reader)?;
+    let is_listing = matches!(side.content, SideContent::Listing(_));
     let modified = modification_time(file, &side);
     let born = file.and_then(|file| file.metadata().ok()?.created().ok()?.try_into().ok());
 
@@ -61,7 +67,9 @@ pub(super) fn run(
     let directory_options = DirectoryOptions {
         directory,
         prefix: args.prefix.as_deref().map(|prefix| prefix.as_bytes()),
-        clues: StartClues { given: args.since, receipt: receipt.as_ref(), name, modified, born, now: Timestamp::now() },
+        clues: StartClues { given, receipt: receipt.as_ref(), name, modified, born, now: Timestamp::now() },
+        is_copy: args.since.is_some_and(|since| since.is_now),
+        is_listing,
         filter,
         ignored: &ignored(args),
         one_file_system: args.one_file_system,

@@ -5,9 +5,18 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use veritar_verify::TimeRange;
 
+/// The value of `--since`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Since {
+    pub(super) range: TimeRange,
+    /// Whether the value is `now`, which says that the directory is a copy of the archive.
+    pub(super) is_now: bool,
+}
+
 /// Parses `now`, `@SECONDS`, a time, or a date, which stands for the whole day. Without a zone, local time is assumed.
-pub(super) fn parse(typed: &str) -> Result<TimeRange, &'static str> {
+pub(super) fn parse(typed: &str) -> Result<Since, &'static str> {
     parse_in(typed, &TimeZone::system())
+        .map(|range| Since { range, is_now: typed == "now" })
         .ok_or("give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, @SECONDS, or `now`")
 }
 
