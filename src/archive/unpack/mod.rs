@@ -17,7 +17,6 @@ mod metadata;
 mod paths;
 mod problems;
 mod staging;
-mod writeback;
 mod writers;
 
 use std::collections::HashMap;
@@ -34,7 +33,6 @@ use deferred::{Deferred, Directory, Symlink};
 use metadata::{FileHandle, Metadata, MetadataReader};
 use paths::with_parent;
 use problems::{MemberName, Problems, Rejection};
-use writeback::Writeback;
 use writers::{NewFile, Writers};
 
 pub use metadata::MetadataPolicy;
@@ -69,8 +67,6 @@ pub struct Unpacker {
     limits: Limits,
     metadata: MetadataReader,
     writers: Writers,
-    /// It is only set if the result will be synced.
-    writeback: Option<Writeback>,
     problems: Arc<Problems>,
     deferred: Deferred,
     /// The hashes of the paths of all files so far. The value is the [`Writers::generation`] at which each was queued.
@@ -110,7 +106,6 @@ impl Unpacker {
         let problems = Arc::new(Problems::new(options.limits.findings_per_code));
         Self {
             writers: Writers::new(&root, &problems, options),
-            writeback: None,
             root,
             limits: options.limits.clone(),
             metadata: MetadataReader::new(options.metadata),
@@ -180,9 +175,6 @@ impl Unpacker {
         }
         self.count_content(to_u64(bytes.len()))?;
         self.writers.write(bytes);
-        if let Some(writeback) = &mut self.writeback {
-            writeback.add(bytes.len());
-        }
         self.problems.take_error()
     }
 

@@ -29,7 +29,6 @@ use veritar_core::{escaped_short, to_u64};
 use super::metadata::FileHandle;
 use super::paths::{self, OPEN_DIRECTORY, names_in, remove_tree};
 use super::problems::{Problems, Rejection, UnpackError};
-use super::writeback::Writeback;
 use super::{UnpackOptions, Unpacked, Unpacker};
 use private_directory::{Found, PrivateDirectory};
 
@@ -163,9 +162,6 @@ impl Staging {
         let root = clear().map_err(|error| Rejection::System(error.into()).into_error(b"the staging directory"))?;
 
         let mut unpacker = Unpacker::new(root, options);
-        if options.threads > 1 {
-            unpacker.writeback = Writeback::start(&unpacker.root);
-        }
         let tree = self.path_in_tree(b"");
         unpacker.reserve_directory(&tree, unpacker.metadata.implied_directory_mode().as_raw_mode())?;
         if self.missing.is_empty() {
