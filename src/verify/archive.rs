@@ -28,6 +28,8 @@ pub struct Archive {
     input: Input,
     /// The location at which to look for sidecar files. It is `None` for a stream.
     pub(crate) location: Option<ArchivePath>,
+    /// The locations of the volumes, if the archive consists of several.
+    pub(crate) volume_locations: Vec<ArchivePath>,
     /// The cache of checksum lists and directory listings, which several archives can share.
     pub(crate) lists: Arc<FolderChecksums>,
     pub(crate) records: Vec<Record>,
@@ -84,6 +86,7 @@ impl Archive {
             path,
             input,
             location: None,
+            volume_locations: Vec::new(),
             lists: Arc::default(),
             records: Vec::new(),
             is_directory: false,
@@ -157,13 +160,14 @@ impl Archive {
     pub fn of_volumes(volumes: Vec<Self>, options: &ReadOptions) -> Self {
         let name_of = |volume: Option<&Self>| volume.map(Self::name).unwrap_or_default().to_owned();
         let name = format!("{} to {}", name_of(volumes.first()), name_of(volumes.last()));
+        let volume_locations = volumes.iter().filter_map(|volume| volume.location.clone()).collect();
         let into_volume = |Self { name, input, .. }| {
             let open = move || input.open().map(|(source, _)| source);
             Volume { name, open: Box::new(open) }
         };
         let volumes = volumes.into_iter().map(into_volume).collect();
         let (source, log) = join_volumes(volumes, &options.limits, options.salvage);
-        Self::new(name, None, Input::Volumes(source, log))
+        Self { volume_locations, ..Self::new(name, None, Input::Volumes(source, log)) }
     }
 
     /// Returns a function that opens the same archive again, unless it is a stream.

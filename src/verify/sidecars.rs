@@ -16,10 +16,13 @@ use veritar_rule::RuleEvaluator;
 
 use crate::archive::Archive;
 use crate::backup_manifest::{BackupManifest, sibling_names_without_signatures};
+use crate::compare::Record;
 use crate::content::ContentCheck;
+use crate::digest::{ArchiveHasher, hash_source};
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::records;
+use crate::settle::ComparedRecords;
 use crate::verification::VerifyOptions;
 
 /// Maximum size of a `backup_manifest`. A database cluster with a million files has 200 MiB.
@@ -51,6 +54,28 @@ impl Archive {
 
         let archive = self.compared_with(found);
         Ok(if manifest.is_some() { archive.with_manifest(manifest) } else { archive })
+    }
+
+    /// Compares each volume with the digests in its own sidecar files. A volume that has any is read for this purpose.
+    pub(crate) fn compare_volumes(&self, options: &ReadOptions) -> Result<ComparedRecords, Error> {
+        let mut all = ComparedRecords::default();
+        for path in self.volume_locations.iter().filter(|path| path.can_be_read_again()) {
+            let records = records::sidecar_records(path, &[], &self.lists);
+            let Some(hashes) = records.iter().map(Record::hashes).reduce(|all, more| all | more) else { continue };
+
+            let (source, _) = Self::of(path).open()?;
+            let (mut source, digests) = hash_source(source, ArchiveHasher::new(hashes, Vec::new()), options.threads);
+            let input_error = |error| Error::Input { archive: path.name(), error };
+            while source.take(CHUNK_BYTES).map_err(input_error)?.is_some() {}
+            source.check_unchanged().map_err(input_error)?;
+
+            let compared = ComparedRecords::new(&records, &digests);
+            all.comparisons.extend(compared.comparisons);
+            for finding in compared.findings {
+                all.findings.push(Finding { message: format!("volume {path}: {}", finding.message), ..finding });
+            }
+        }
+        Ok(all)
     }
 }
 

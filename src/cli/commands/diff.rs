@@ -283,13 +283,11 @@ struct ReadFacts {
     digests: Digests,
     /// Whether reading ended before the last member.
     is_partial: bool,
-    lacks_end_marker: bool,
 }
 
 impl ReadFacts {
     fn of(outcome: &ReadOutcome) -> Self {
-        let lacks_end_marker = outcome.all_findings().any(|finding| finding.code == &code::TAR_END_MISSING);
-        Self { digests: outcome.digests, is_partial: !outcome.is_complete(), lacks_end_marker }
+        Self { digests: outcome.digests, is_partial: !outcome.is_complete() }
     }
 }
 
@@ -387,6 +385,10 @@ impl SideReader<'_> {
         let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
         let inspected = reading.report(ArchiveCount::Several)?;
         self.last_read = inspected.archive.as_ref().map(|archive| ReadFacts::of(&archive.outcome)).unwrap_or_default();
+        // `verify` also fails such an archive, because it may have been truncated between two members.
+        if inspected.findings().iter().any(|finding| finding.code == &code::TAR_END_MISSING) {
+            self.exit = inspect::worse(self.exit, Exit::Fail);
+        }
         let (exit, sink_result) = inspected.result();
         self.exit = inspect::worse(self.exit, exit);
         Ok(sink_result.is_some())

@@ -14,6 +14,10 @@ use crate::outcome::{Outcome, Verdict};
 /// and the requirements do not matter for an extraction.
 const IRRELEVANT_AREAS: [&str; 3] = ["entry", "rule", "rules"];
 
+/// An inconclusive finding in these areas only says that a member was not read, for example because it is encrypted.
+/// Other inconclusive findings, such as a dump without an end marker, can mean that data is missing.
+const UNREAD_AREAS: [&str; 5] = ["content", "limit", "openpgp", "source", "wrapper"];
+
 /// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
 pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
     // A missing end marker and trailing data can mean that members are lost, so these errors remain.
@@ -23,12 +27,15 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<It
     about_content.append(&mut rules.content_findings);
 
     about_container.into_iter().chain(about_content.into_iter().map(|mut finding| {
-        let is_damage = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
-        if !is_damage {
+        let is_damage = finding.code.on_error == OnError::Fail;
+        let is_unread = !is_damage && UNREAD_AREAS.contains(&finding.code.area());
+        if finding.severity != Severity::Error || is_unread {
             return finding.with_severity(Severity::Info);
         }
-        let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
-        finding.fix = Some(fix.to_owned());
+        if is_damage {
+            let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
+            finding.fix = Some(fix.to_owned());
+        }
         finding.with_severity(Severity::Warning)
     }))
 }

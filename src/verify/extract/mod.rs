@@ -286,6 +286,7 @@ impl<'a> ExtractionJob<'a> {
     ) -> Result<Pass<'a>, ExtractError> {
         let (inside, options) = (&self.options.inside, self.verify_options());
         let placement = Placement::new(self.staging, self.options, originals, self.damaged);
+        let volumes = archive.compare_volumes(&options.read)?;
         let mut written = Ok(None);
         let mut outer = read_inside(archive, inside, &options, secrets, |archive, secrets| {
             let (read, tree) = sink::read(archive, placement, &options, secrets)?;
@@ -295,6 +296,10 @@ impl<'a> ExtractionJob<'a> {
         let tree = written?;
 
         let is_innermost_trusted = outer.len() > inside.len();
+        if let Some(outermost) = outer.first_mut() {
+            outermost.compared.extend(volumes.comparisons);
+            outermost.findings.extend(volumes.findings);
+        }
         for outcome in &mut outer {
             findings::remove_irrelevant(outcome);
         }

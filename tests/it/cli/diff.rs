@@ -416,3 +416,16 @@ fn memory_grows_with_one_side_only() {
     let output = wrapper("sh").args(["-c", &script, VERITAR]).arg(&many).stderr(Stdio::inherit()).output().unwrap();
     assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("same: {members} members\n"));
 }
+
+#[test]
+fn archives_that_were_truncated_after_the_same_member_are_not_the_same() {
+    let folder = scratch();
+    let tar = Tarball::default().file("a", b"first").file("b", b"second").end();
+    let path = folder.path().join("truncated.tar");
+    // The first member consists of one header block and one block of content.
+    fs::write(&path, &tar[..1024]).unwrap();
+
+    let path = path.to_str().unwrap();
+    let (code, out, error) = run(&["diff", path, path]);
+    assert!(code == 1 && error.contains("tar/end-marker-missing"), "{code}: {out}{error}");
+}

@@ -51,10 +51,6 @@ pub(super) fn run(
     if !reader.members(side, |member| members.add(member))? {
         return Ok(reader.exit);
     }
-    // `verify` also fails such an archive, because it may have been truncated between two members.
-    if reader.last_read.lacks_end_marker {
-        reader.exit = inspect::worse(reader.exit, Exit::Fail);
-    }
     // If a limit or an unsupported format stopped the reading, the unread members would seem to be missing.
     if reader.last_read.is_partial && reader.exit != Exit::Fail {
         return Ok(inspect::worse(reader.exit, Exit::Inconclusive));

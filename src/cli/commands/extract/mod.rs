@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use clap::{Args, ValueHint};
 use veritar_archive::Staging;
+use veritar_core::code::Severity;
 use veritar_core::{escaped_message, escaped_path};
 use veritar_io::ArchivePath;
 use veritar_verify::{
@@ -164,6 +165,9 @@ impl ExtractArgs {
         options.checked_content = PathFilter::new(&[], &self.skip_content)
             .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?;
         options.severities = options::severities(&self.severity)?;
+        for (code, _) in options.severities.settings().iter().filter(|(_, severity)| *severity == Severity::Error) {
+            output::print_warning(&format!("{}=error has no effect on an extraction; use `veritar verify`", code.id));
+        }
         options.inside = options::inside(&self.reading);
         Ok(options)
     }

@@ -50,6 +50,19 @@ fn volumes_are_extracted_together() {
 }
 
 #[test]
+fn each_volume_must_match_its_checksum() {
+    let site = Site::new();
+    site.write("whole", veritar_testkit::tarball::Tarball::default().file("a", &[b'a'; 9000]).end());
+    site.shell("split -b 4096 whole part.; sha256sum part.* > SHA256SUMS");
+    let arguments = "part.aa --to target --volumes part.a[b-z]";
+    site.extract(arguments).assert(0, &NONE);
+
+    site.shell("rm -r target; printf b | dd of=part.ab conv=notrunc status=none");
+    site.extract(arguments).assert(1, &["source/digest-mismatch"]);
+    assert!(!site.has("target"));
+}
+
+#[test]
 fn a_dump_is_extracted_as_one_private_file() {
     let site = Site::new();
     let dump = databases::mysql_dump("shop", "8.0.36");
