@@ -62,7 +62,10 @@ fn write_extracted(
         add_repair(&mut text, args, finished, repair);
     }
     if finished.new_archive().is_none() {
-        let checks: Vec<String> = extraction.outer.iter().chain([&extraction.outcome]).flat_map(checks_made).collect();
+        let mut checks: Vec<String> =
+            extraction.outer.iter().chain([&extraction.outcome]).flat_map(checks_made).collect();
+        // Several volumes can be listed in one checksum file.
+        checks.dedup();
         if !checks.is_empty() {
             text.row("checked", checks.join(", "));
         }
