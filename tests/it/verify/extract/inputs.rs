@@ -52,7 +52,7 @@ fn volumes_are_extracted_together() {
 #[test]
 fn each_volume_must_match_its_checksum() {
     let site = Site::new();
-    site.write("whole", veritar_testkit::tarball::Tarball::default().file("a", &[b'a'; 9000]).end());
+    site.write("whole", Tarball::default().file("a", &[b'a'; 9000]).end());
     site.shell("split -b 4096 whole part.; sha256sum part.* > SHA256SUMS");
     let arguments = "part.aa --to target --volumes part.a[b-z]";
     site.extract(arguments).assert(0, &NONE);
