@@ -53,8 +53,8 @@ fn volumes_are_extracted_together() {
 fn each_volume_must_match_its_checksum() {
     let site = Site::new();
     site.write("whole", Tarball::default().file("a", &[b'a'; 9000]).end());
-    site.shell("split -b 4096 whole part.; sha256sum part.* > SHA256SUMS");
-    let arguments = "part.aa --to target --volumes part.a[b-z]";
+    site.shell("split -n 3 whole part.; sha256sum part.* > SHA256SUMS");
+    let arguments = "part.aa --to target --volumes part.ab part.ac";
     site.extract(arguments).assert(0, &NONE);
 
     site.shell("rm -r target; printf b | dd of=part.ab conv=notrunc status=none");
