@@ -134,7 +134,8 @@ impl MetadataReader {
 
     /// Returns an access control list in its binary form.
     ///
-    /// `tar --xattrs` stores that form, too. It is preferred to the text, which may name users that do not exist here.
+    /// `tar --xattrs` stores a list both as text and in binary. The binary form is preferred, because the text may name
+    /// users that do not exist on this machine.
     fn acl(&self, entry: &Entry<'_>, name: &[u8], text_name: &[u8], warn: &dyn Fn(UnpackWarning)) -> Option<Vec<u8>> {
         if let Some(binary) = attribute_value(entry, name) {
             return Some(binary.to_vec());

@@ -276,7 +276,7 @@ struct SideReader<'a> {
     last_read: ReadFacts,
 }
 
-/// What reading an archive has shown, apart from its members and findings.
+/// The facts about an archive file that a comparison with a directory needs.
 #[derive(Default)]
 struct ReadFacts {
     /// The digests of the archive file. They are only computed if a sidecar file has one to compare.

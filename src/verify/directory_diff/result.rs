@@ -111,7 +111,7 @@ pub struct AbsentFiles {
     pub newer: u64,
 }
 
-/// What is known about a file or directory in addition to its state.
+/// The details that a report gives about a file or directory, in addition to its state.
 #[derive(Debug)]
 pub(super) enum Detail {
     /// The archive has nothing at this path.

@@ -50,7 +50,7 @@ pub struct Salvage {
     pub damage: Vec<Finding>,
     /// Messages that explain the result, such as why a better method of repair did not work.
     pub notes: Vec<String>,
-    /// What was extracted, and from which source.
+    /// Says whether files were extracted, and whether the archive had to be repaired first.
     pub result: Salvaged,
 }
 
