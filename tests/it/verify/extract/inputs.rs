@@ -97,6 +97,17 @@ fn a_damaged_dump_in_an_intact_archive_is_a_warning() {
     }
 }
 
+#[test]
+fn a_dump_without_an_end_marker_is_a_warning() {
+    let site = Site::new();
+    // `mysqldump --compact` writes neither the first nor the last comment.
+    let compact = b"/*!40101 SET character_set_client = utf8 */;\nCREATE TABLE `orders` (`id` int NOT NULL);\n";
+    site.write("shop.sql.gz", gzip(compact));
+
+    site.extract("shop.sql.gz --to target").assert(0, &["sql/no-end-marker"]);
+    assert_eq!(site.read("target/shop.sql"), compact);
+}
+
 /// bbolt grows its file in large steps, and the check of a database reads at most 64 MiB after its last page.
 #[test]
 #[ignore = "nightly: writes 66 MiB"]
