@@ -1152,6 +1152,10 @@ codes! {
         "SQL dump has no end marker",
         "Dump programs normally end a dump with a special line. This dump lacks that line, so veritar cannot tell whether the dump is truncated. The line is also missing if the dump was made with an option such as `--compact`, or by a program that veritar does not know.",
         "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--severity sql/no-end-marker=warning`.";
+    SQL_RUNS_COMMANDS = "sql/runs-commands", Warning, Fail,
+        "SQL dump runs commands of the operating system",
+        "A restore would run these commands on the client or on the database server. pg_dump never writes them, so the dump was edited, or it comes from a server that someone has tampered with.",
+        "Read the commands before you restore the dump. `veritar rehearse` can restore it in a sandbox.";
     SQL_UNKNOWN = "sql/unknown-dump", Error, Inconclusive,
         "not a SQL dump",
         "The file does not start like a SQL dump. It may be a dump in another format, or a different file with the same name.",
@@ -1467,8 +1471,32 @@ codes! {
         "the version of a backup is unknown",
         "A restore needs the product version that wrote the backup.",
         "Find out now which version was running when the backup was taken.";
+    AUDIT_NEWEST_FAILED = "audit/newest-failed", Error, Fail,
+        "the newest backup of a series does not pass",
+        "A restore must use an older backup, and loses all changes that were made after that backup.",
+        "Run the backup again. To see all findings, run `veritar verify` on the archive.";
+    AUDIT_NEWEST_UNCHECKED = "audit/newest-unchecked", Error, Inconclusive,
+        "the newest backup of a series could not be checked",
+        "The backup may be good, but veritar could not read or decrypt all of it.",
+        "Provide what the finding's message names, such as the passphrase, and run the audit again.";
+    AUDIT_NEWEST_SHRUNK = "audit/newest-shrunk", Error, Fail,
+        "the newest backup of a series is much smaller than usual",
+        "The archive is intact, but most of the data is missing from it. A typical cause is a volume that was not mounted.",
+        "Use `veritar diff` to compare it with an earlier backup. If the data was deleted on purpose, use `--severity audit/newest-shrunk=warning`.";
+    AUDIT_MISSED = "audit/missed-backups", Warning, Fail,
+        "backups are missing from a series",
+        "The backup job did not run, or it failed, at times when it usually runs.",
+        "Check the log of the backup job for these dates.";
+    AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Warning, Fail,
+        "the data compresses much less than in earlier backups",
+        "Encrypted files cannot be compressed, so ransomware may have encrypted the files before this backup. Newly added videos, photos or archives have the same effect.",
+        "Extract some files from this backup and open them. Until you know the cause, keep the earlier backups.";
+    AUDIT_COMPLETENESS_UNKNOWN = "audit/completeness-unknown", Info, Inconclusive,
+        "the completeness of a backup was not checked",
+        "No rules match the archive, so veritar cannot tell whether files are missing.",
+        "To check for missing files, write rules with `veritar rules init`, or compare the archive with its directory by using `veritar diff`.";
 
-    // --- rehearsed restores ---
+    // --- extraction ---
     EXTRACT_NO_MATCH = "extract/no-match", Error, Fail,
         "no member matches a path that you asked for",
         "An extraction without that file could be mistaken for a complete one.",
@@ -1493,6 +1521,8 @@ codes! {
         "some members have no file of their own in the target directory",
         "As with tar, a later member replaces an earlier one with the same path, and `--strip-components` drops members whose paths are too short. Sockets cannot be restored at all.",
         "Run `veritar list ARCHIVE` to check whether you need these members.";
+
+    // --- rehearsed restores ---
     REHEARSE_NOT_POSSIBLE = "rehearse/not-possible", Error, Inconclusive,
         "this machine cannot rehearse the restore",
         "The backup was verified, but it is still unknown whether it can be restored.",
@@ -1529,6 +1559,18 @@ codes! {
         "the restore was rehearsed with a different version",
         "The product only supports a restore with the version that wrote the backup.",
         "Install the version that wrote the backup, or give the path of that version's `dockerd` with `--dockerd`.";
+    REHEARSE_PREREQUISITE = "rehearse/prerequisite", Info, Fail,
+        "a restore needs something that the dump does not create",
+        "A dump of one database does not contain roles, tablespaces or the files of extensions. A restore to a new server reports errors if they are missing.",
+        "Create or install them before you restore. To back up roles and tablespaces, also run `pg_dumpall --globals-only`.";
+    REHEARSE_SQL_ERROR = "rehearse/sql-error", Error, Fail,
+        "the database server reported an error during the restore",
+        "A real restore would report the same error and continue, leaving out rows, constraints or other objects.",
+        "Correct the cause in the original database, and run the backup again. To see the full error, restore the dump on a test server.";
+    REHEARSE_DATABASE_DAMAGED = "rehearse/integrity-check", Error, Fail,
+        "an SQLite database fails its integrity check",
+        "Queries on this database can fail or return wrong results.",
+        "Run `PRAGMA integrity_check` on the original database, and rehearse an earlier backup.";
     REHEARSE_TOO_SLOW = "rehearse/too-slow", Error, Fail,
         "the restore took longer than allowed",
         "The cluster would be down for longer than planned.",
