@@ -16,6 +16,7 @@ fn parts(test: &str) -> Option<Shell> {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn every_sequence_of_parts_is_read_to_its_end() {
     let Some(shell) = parts("every_sequence_of_parts_is_read_to_its_end") else { return };
     let mut random = Random::new(7);

@@ -41,6 +41,7 @@ fn pipe_through(command: &[&str], input: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn random_damage_has_no_cause() {
     for name in
         ["good/ucp-mke-3.4.5.tar", "kept/registry-2.8.2.tar", "kept/swarm-20.10.24.tgz", "kept/ucp-mke-3.4.5.tar.gpg"]

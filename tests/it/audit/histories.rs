@@ -90,6 +90,7 @@ fn file_name(path: &Value) -> String {
 }
 
 #[test]
+#[ignore = "nightly: runs many audits"]
 fn all_commands_name_the_same_newest_archive() {
     let open = gzip(&products::pack(&swarm::manager()));
     let locked = encrypt(&products::pack(&swarm::manager()));

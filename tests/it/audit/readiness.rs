@@ -381,6 +381,7 @@ fn a_complete_set_is_ready() {
 }
 
 #[test]
+#[ignore = "nightly: audits a spoiled set for each finding"]
 fn spoiled_sets_are_not_ready_or_warn() {
     let mut table = String::new();
     let mut failures = Vec::new();

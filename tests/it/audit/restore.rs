@@ -122,6 +122,7 @@ fn products_receive_the_tar_from_archives_with_any_name() {
 
 /// Reports name the URLs of such archives, which no other command can read.
 #[test]
+#[ignore = "nightly: starts a store"]
 fn archives_in_stores_are_downloaded_first() {
     let test = "audit::restore::archives_in_stores_are_downloaded_first";
     if !program(test, "bash") || !program(test, "gzip") {

@@ -169,6 +169,7 @@ fn the_last_manager_without_quorum_can_be_backed_up() {
 }
 
 #[test]
+#[ignore = "nightly: waits for timeouts"]
 fn containers_that_docker_leaves_stopped_are_started() {
     let machine = Machine::new();
     let containers = "c4 /once true no\nc3 /proxy false always\nc2 /job false on-failure\nc1 /db false no\n";
@@ -324,6 +325,7 @@ fn only_veritar_runs_the_helper() {
 
 /// A stop command that outlives veritar can stop the engine after it was started again.
 #[test]
+#[ignore = "nightly: waits for timeouts"]
 fn the_engine_runs_even_if_the_stop_command_outlives_veritar() {
     let machine = Machine::new();
     machine.script("stop", "kill -KILL \"$PPID\"; sleep 5; touch \"$ROOT/down\"; touch \"$ROOT/stopped\"");
@@ -339,6 +341,7 @@ fn the_engine_runs_even_if_the_stop_command_outlives_veritar() {
 
 /// Other managers would wait for it for a long time.
 #[test]
+#[ignore = "nightly: waits for timeouts"]
 fn a_killed_backup_releases_the_lock_of_the_swarm() {
     let machine = Machine::new();
     let lock = machine.root().join("lock");
@@ -352,6 +355,7 @@ fn a_killed_backup_releases_the_lock_of_the_swarm() {
 /// The helper of a killed backup checks later that the engine is still running. By then, the next backup can have
 /// stopped it.
 #[test]
+#[ignore = "nightly: waits for timeouts"]
 fn the_helper_of_a_killed_backup_leaves_the_next_one_alone() {
     let machine = Machine::new();
     machine.script("start", "rm -f \"$ROOT/down\"");

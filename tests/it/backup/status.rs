@@ -194,6 +194,7 @@ fn metrics_are_written_for_the_textfile_collector() {
 }
 
 #[test]
+#[ignore = "nightly: waits for timeouts"]
 fn refused_runs_and_stopped_engines_are_shown() {
     let machine = Machine::new();
     let status = || run(&["status", machine.target().to_str().unwrap()]);

@@ -282,6 +282,7 @@ fn a_failed_stop_command_is_undone() {
 }
 
 #[test]
+#[ignore = "nightly: waits for timeouts"]
 fn an_engine_that_does_not_start_is_reported_beside_a_good_archive() {
     let machine = Machine::new();
     machine.script("start", "echo 'Job for docker.service failed.' >&2; exit 7");
@@ -474,6 +475,7 @@ fn keep_failed_applies_after_a_successful_backup() {
 /// Injects an error or SIGKILL at each deletion: every failed archive that is left has its receipt, and the next run
 /// deletes it.
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn faults_while_deleting_leave_no_failed_archive_without_receipt() {
     let test = "backup::swarm::faults_while_deleting_leave_no_failed_archive_without_receipt";
     if !program(test, "strace") {

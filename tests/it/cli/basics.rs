@@ -475,6 +475,7 @@ fn closed_pipes_cause_no_message() {
 }
 
 #[test]
+#[ignore = "nightly: reads a large input"]
 fn truncation_while_reading_is_an_input_error() {
     let folder = scratch();
     let path: PathBuf = folder.path().join("big.tar");

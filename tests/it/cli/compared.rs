@@ -125,6 +125,7 @@ fn a_changed_archive_fails() {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn checksum_files_of_other_systems_are_read() {
     let folder = Folder::new();
     let (sha256, other) = (digest(&folder.bytes).to_uppercase(), digest(b"x"));

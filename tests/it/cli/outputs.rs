@@ -97,6 +97,7 @@ fn reports_replace_no_input() {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn reports_replace_earlier_reports_and_empty_files() {
     let (folder, archive, _) = with_archive();
     let bad = at("bad/ucp-without-key.tar.gz");

@@ -60,6 +60,7 @@ fn archives_are_read_with_either_reading_of_the_file() {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn what_nobody_sees_in_the_file_is_no_part_of_the_passphrase() {
     if !program("cli::passphrase_files::what_nobody_sees_in_the_file_is_no_part_of_the_passphrase", "gpg") {
         return;

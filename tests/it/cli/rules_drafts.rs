@@ -113,6 +113,7 @@ fn write_draft(directory: &Path, arguments: &[&str]) -> (String, String) {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn a_draft_from_one_backup_accepts_later_ones_and_rejects_incomplete_ones() {
     let directory = scratch();
     let archive = directory.path().join("backup.tar");

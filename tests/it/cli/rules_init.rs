@@ -131,6 +131,7 @@ fn check_every_member_is_required(rules: &Arc<RuleSet>, members: &[Member], sele
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn good_archives_pass_their_drafts_which_require_every_member() {
     for archive in good().into_iter().step_by(by_tier(3, 1)) {
         let name = archive.display();

@@ -76,6 +76,7 @@ fn listings_and_reports_are_read() {
 }
 
 #[test]
+#[ignore = "nightly: tries many variants"]
 fn backup_verify_and_audit_read_receipts_and_decisions() {
     for way in 0..saved("").len() {
         let directory = scratch();

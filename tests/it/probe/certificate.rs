@@ -583,6 +583,7 @@ fn certificates_are_limited() {
 
 /// A naive parser takes hours for each of these, or crashes.
 #[test]
+#[ignore = "nightly: reads a large input"]
 fn hostile_files_take_linear_time() {
     let start = std::time::Instant::now();
     let lines = 200_000;

@@ -132,6 +132,7 @@ fn compact(server: &Server, revisions_before_the_last: u64) {
 }
 
 #[test]
+#[ignore = "nightly: starts etcd"]
 fn damage_that_costs_keys_is_a_failure() {
     let test = "etcd_damage_live::damage_that_costs_keys_is_a_failure";
     if !program(test, "etcd") || !program(test, "etcdctl") {
@@ -211,6 +212,7 @@ fn snapshots_of_a_busy_store_are_valid() {
 
 /// tar reads the log before the database, so one lacks what the other has.
 #[test]
+#[ignore = "nightly: starts etcd"]
 fn folders_of_a_running_etcd_fail() {
     let test = "etcd_damage_live::folders_of_a_running_etcd_fail";
     if !program(test, "etcd") || !program(test, "etcdctl") {

@@ -311,6 +311,7 @@ pub fn etcdctl() -> Command {
 }
 
 #[test]
+#[ignore = "nightly: starts etcd"]
 fn facts_match_etcdctl() {
     let test = "facts_match_etcdctl";
     if !program(test, "etcd") || !program(test, "etcdctl") {

@@ -98,6 +98,7 @@ fn certificates_of_a_swarm_match() {
 }
 
 #[test]
+#[ignore = "nightly: reads a large input"]
 fn comparisons_are_limited() {
     let part_of = |name: &str| fixture(&format!("ucp-controller-server-certs/{name}.pem"));
     let other = fixture("ucp-client-root-ca/cert.pem");

@@ -129,6 +129,7 @@ fn offset(archive: &Path, end: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "nightly: starts PostgreSQL"]
 fn base_backups_agree_with_pg_verifybackup() {
     let Some(server) = Server::start("base_backups_agree_with_pg_verifybackup") else { return };
     // Records that are longer than a segment are written during the backup. On a busy machine, it can end before there
@@ -244,6 +245,7 @@ fn parts_and_checksums_must_be_there() {
 }
 
 #[test]
+#[ignore = "nightly: starts PostgreSQL"]
 fn the_folder_of_a_stopped_server_is_a_backup() {
     let Some(server) = Server::start("the_folder_of_a_stopped_server_is_a_backup") else { return };
     let relations = ["one", "pg_catalog.pg_depend_reference_index", "pg_catalog.pg_sequence"].map(|relation| {
@@ -293,6 +295,7 @@ fn the_folder_of_a_stopped_server_is_a_backup() {
 }
 
 #[test]
+#[ignore = "nightly: starts PostgreSQL"]
 fn folders_are_judged_like_their_archives() {
     let Some(server) = Server::start("folders_are_judged_like_their_archives") else { return };
     server.shell(
@@ -378,6 +381,7 @@ const BACKUPS: [(&str, &str, &str); 8] = [
 
 /// With each version that is installed, also those in the folder that `VERITAR_POSTGRES` names.
 #[test]
+#[ignore = "nightly: starts PostgreSQL"]
 fn backups_of_every_version() {
     const TEST: &str = "backups_of_every_version";
     let more = std::env::var("VERITAR_POSTGRES").unwrap_or_default();

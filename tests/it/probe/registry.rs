@@ -403,6 +403,7 @@ fn damaged(
 }
 
 #[test]
+#[ignore = "nightly: starts a registry for each case"]
 fn damage_is_reported_if_the_registry_fails() {
     let Some(original) = storage("registry::damage_is_reported_if_the_registry_fails") else {
         return;

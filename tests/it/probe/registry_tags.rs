@@ -353,6 +353,7 @@ fn compare(name: &str, storage: &Storage, registry: &Registry) -> BTreeSet<Pull>
 }
 
 #[test]
+#[ignore = "nightly: starts a registry for each case"]
 fn tags_that_cannot_be_pulled_are_named() {
     if !program("registry_tags::tags_that_cannot_be_pulled_are_named", "docker-registry") {
         return;

@@ -152,6 +152,7 @@ SQL
     mariadb $options restored < databases.sql"#;
 
 #[test]
+#[ignore = "nightly: starts MariaDB"]
 fn dumps_by_mariadb() {
     let names = ["mariadbd", "mariadb-install-db", "mariadb-dump"];
     let paths = ["/usr/sbin", "/usr/bin"];

@@ -41,6 +41,7 @@ fn raft_key(key_file: &[u8]) -> Vec<u8> {
 
 /// 150 configs of 500 kB, the largest size that Swarm accepts: 75 MB, of which a part is kept until the key is known.
 #[test]
+#[ignore = "nightly: reads a large input"]
 fn swarm_with_large_configs() {
     let mut members = swarm::manager();
     let key = members.iter().find(|member| member.name.ends_with("swarm-node.key")).unwrap();

@@ -9,6 +9,7 @@ use crate::support::launch::{run, veritar};
 use crate::support::{at, passphrase, scratch};
 
 #[test]
+#[ignore = "nightly: runs the commands of every job"]
 fn kubernetes_accepts_the_jobs_and_their_commands_work() {
     const TEST: &str = "kubernetes_accepts_the_jobs_and_their_commands_work";
     let folder = scratch();

@@ -183,6 +183,7 @@ fn assert_listed(only: &BTreeSet<String>, list: &[(&str, &str)], tried: &[(Strin
 }
 
 #[test]
+#[ignore = "nightly: compares many messages with another program"]
 fn reads_what_sequoia_reads() {
     let Some(folder) = corpora() else { return };
     let keys = secret_keys(&folder);

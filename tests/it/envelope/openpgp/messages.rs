@@ -12,6 +12,7 @@ use crate::support::{by_tier, is_nightly};
 // --- the corpora ---
 
 #[test]
+#[ignore = "nightly: compares many messages with another program"]
 fn reads_every_gpg_message() {
     let Some(folder) = corpora().map(|folder| folder.join("gpg-2.2.40")) else { return };
     let plain = bytes(&folder.join("plain.tar"));
@@ -371,6 +372,7 @@ fn unencrypted_messages_have_no_integrity_check() {
 }
 
 #[test]
+#[ignore = "nightly: reads every file of a corpus"]
 fn no_corpus_file_causes_a_panic() {
     let Some(folder) = corpora() else { return };
     let secrets = known(&["123", "secret"], &[bytes(&folder.join("gpg-2.2.40/secret-keys.asc"))]);
@@ -466,6 +468,7 @@ fn reads_the_test_vectors_of_go_crypto() {
 // --- the gpg of this machine ---
 
 #[test]
+#[ignore = "nightly: compares many messages with another program"]
 fn reads_gpg_messages_of_every_size_cipher_and_compression() {
     let Some(gpg) = Gpg::start() else { return };
     for size in [0, 1, 511, 512, 513, 100_000, 3_000_000].into_iter().step_by(by_tier(3, 1)) {

@@ -132,6 +132,7 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
 
 /// `curl` asks the store, because veritar should not confirm itself.
 #[test]
+#[ignore = "nightly: starts a store"]
 fn archives_can_be_locked() {
     const TEST: &str = "archives_can_be_locked";
     let Some(server) = servers::seaweed(TEST) else { return };

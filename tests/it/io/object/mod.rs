@@ -62,6 +62,7 @@ fn large_archive(path: &Path, count: u8) {
 
 /// Results in a store are found by the next run, and judged like those of one machine.
 #[test]
+#[ignore = "nightly: runs many audits"]
 fn runs_share_an_audit_through_a_store() {
     let Some(server) = servers::seaweed("runs_share_an_audit_through_a_store") else { return };
     run_with_store(&server, "good_archives_are_written", "s3://backups/");
@@ -233,6 +234,7 @@ fn compare_corpus(server: &Server, bucket: &str, part: &str) {
 }
 
 #[test]
+#[ignore = "nightly: reads every good archive of the corpus from a store"]
 fn s3_gives_the_same_verdicts_as_files() {
     let Some(server) = servers::seaweed("s3_gives_the_same_verdicts_as_files") else { return };
     run_with_store(&server, "objects_are_written_and_listed", "s3://backups/");

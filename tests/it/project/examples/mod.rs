@@ -21,6 +21,7 @@ const EXAMPLES: &[(&str, &str, bool)] = &[
 ];
 
 #[test]
+#[ignore = "nightly: runs every example"]
 fn examples_are_valid_and_verify_backups() {
     const TEST: &str = "examples_are_valid_and_verify_backups";
     for (name, variable, is_file) in EXAMPLES {

@@ -77,6 +77,7 @@ fn a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command() {
 }
 
 #[test]
+#[ignore = "nightly: repairs and extracts many archives"]
 fn extracting_leaves_the_best_copy_of_each_name() {
     if !has_programs("extracting_leaves_the_best_copy_of_each_name", &["gzip", "tar"]) {
         return;
@@ -282,6 +283,7 @@ fn few_unproved_members_of_encrypted_source_text_are_wrong() {
 }
 
 #[test]
+#[ignore = "nightly: repairs and extracts many archives"]
 fn a_second_run_after_a_crash_is_recovered_completely() {
     if !has_programs("a_second_run_after_a_crash_is_recovered_completely", &["gzip", "tar"]) {
         return;

@@ -77,6 +77,7 @@ fn a_flipped_bit_is_proved_only_by_a_digest() {
 }
 
 #[test]
+#[ignore = "nightly: repairs and extracts many archives"]
 fn the_new_archive_has_the_layers_of_the_old_one() {
     let test = "the_new_archive_has_the_layers_of_the_old_one";
     let (tar, digests) = archive();
@@ -111,6 +112,7 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
 }
 
 #[test]
+#[ignore = "nightly: repairs and extracts many archives"]
 fn chunks_after_lost_bytes_are_authenticated() {
     if !program("chunks_after_lost_bytes_are_authenticated", "tar") {
         return;
@@ -322,6 +324,7 @@ fn checksums_of_parts_do_not_prove_the_whole() {
 }
 
 #[test]
+#[ignore = "nightly: repairs and extracts many archives"]
 fn lengths_of_parts_are_never_in_proved_members() {
     let (tar, digests) = archive();
     let folder = folder(&tar);
