@@ -1549,16 +1549,16 @@ codes! {
         "Renew the certificates in the running cluster, then run the backup again. `veritar verify` shows what is wrong with the certificates.";
     REHEARSE_MISSING = "rehearse/missing-data", Error, Fail,
         "data from the backup is missing after the restore",
-        "Services that need this data would not start.",
-        "Rehearse an earlier backup. If the data is missing there too, report the problem to the product's vendor.";
+        "The programs that need this data would not work after a restore.",
+        "If the server reported an error, correct its cause. Otherwise, rehearse an earlier backup. If the data is missing there too, report the problem to the product's vendor.";
     REHEARSE_DIFFERENT = "rehearse/different-data", Error, Fail,
         "data differs after the restore",
-        "The restored cluster would differ from the one that was backed up.",
+        "The restored cluster or database would differ from the one that was backed up.",
         "Rehearse an earlier backup. If its data also differs after the restore, rehearse with the product version that wrote the backup.";
     REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning, Fail,
         "the restore was rehearsed with a different version",
-        "The product only supports a restore with the version that wrote the backup.",
-        "Install the version that wrote the backup, or give the path of that version's `dockerd` with `--dockerd`.";
+        "A restore with the version that wrote the backup may have a different result. Docker only supports a restore with that version.",
+        "Install the version that wrote the backup. For Docker, you can also give the path of that version's `dockerd` with `--dockerd`. For PostgreSQL, you can add that version's programs to `PATH`.";
     REHEARSE_PREREQUISITE = "rehearse/prerequisite", Info, Fail,
         "a restore needs something that the dump does not create",
         "A dump of one database does not contain roles, tablespaces or the files of extensions. A restore to a new server reports errors if they are missing.",
@@ -1567,13 +1567,17 @@ codes! {
         "the database server reported an error during the restore",
         "A real restore would report the same error and continue, leaving out rows, constraints or other objects.",
         "Correct the cause in the original database, and run the backup again. To see the full error, restore the dump on a test server.";
+    REHEARSE_UNCONFIRMED = "rehearse/unconfirmed", Error, Inconclusive,
+        "the result of the restore could not be confirmed",
+        "A rehearsal passes only if the whole backup was loaded and every error would have been noticed. A crash, or a dump that was edited, can prevent this.",
+        "If a program was killed, check that this machine has enough memory, and rehearse again. Otherwise, restore the backup on a test server and read the messages.";
     REHEARSE_DATABASE_DAMAGED = "rehearse/integrity-check", Error, Fail,
         "an SQLite database fails its integrity check",
         "Queries on this database can fail or return wrong results.",
         "Run `PRAGMA integrity_check` on the original database, and rehearse an earlier backup.";
     REHEARSE_TOO_SLOW = "rehearse/too-slow", Error, Fail,
         "the restore took longer than allowed",
-        "The cluster would be down for longer than planned.",
+        "The cluster or database would be down for longer than planned.",
         "Compare the duration of each step with earlier runs. Use faster storage, or raise `--max-duration`.";
 }
 
