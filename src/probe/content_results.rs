@@ -23,7 +23,7 @@ const MAX_MEMBERS: usize = 1000;
 pub struct CheckedContent {
     /// The kind of database or dump, if the member is one.
     pub file: Option<SingleFile>,
-    /// The result of the check. All of its faults are damage.
+    /// The result of the check. Its faults are damage, or the warning that a dump runs commands.
     pub result: Arc<ProbeResult>,
     /// The reasons why an inner archive is not a complete backup on its own. They do not apply if the inner archive is
     /// only one part of a larger backup.

@@ -11,6 +11,7 @@
 //!
 //! [`PROBES`] lists every [`ProbeKind`]. Rules choose the probes for each member, and a [`ProbeRunner`] feeds them.
 //! [`damage_probe`] checks a database or dump without any rule, and [`ContentResults`] collects what it finds.
+//! An [`OutlineReader`] finds out what a PostgreSQL dump restores, and what its restore needs.
 //!
 //! # Example
 //!
@@ -88,6 +89,7 @@ pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use pki::{Certificate, check_directories, check_issued};
+pub use postgres::DumpVersions;
 pub use raft::{
     SwarmKeyFile, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey, check_nodes,
     unlock_key_file,
@@ -96,6 +98,7 @@ pub use reference_graph::{BrokenReference, ReferenceGraph};
 pub use result::{ContentFault, ExpectedDigest, ProbeResult};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
+pub use sql_dump::{CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName};
 pub use sqlite::{DatabaseLog, LogKind, LogReader, SqliteDatabases, TaggedMember};
 
 // Only the tests, benchmarks and fuzz targets use these.

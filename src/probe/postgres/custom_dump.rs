@@ -24,7 +24,7 @@ use super::rows_decoder::RowsDecoder;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::restored::DumpObjects;
 use crate::result::{ContentFault, ProbeResult};
-use crate::sql_dump::Utf8Check;
+use crate::sql_dump::{ShellCommands, Utf8Check};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-custom-dump",
@@ -111,6 +111,7 @@ struct CustomDumpProbe {
     utf8: Option<Utf8Check>,
     /// The objects that a restore of the dump would create.
     restored: DumpObjects,
+    shell_commands: ShellCommands,
     result: ProbeResult,
     /// The line ends at the start of the dump, where the table of contents holds SQL statements.
     line_ends: LineEndingCounts,
@@ -136,6 +137,7 @@ impl Probe for CustomDumpProbe {
     fn finish(mut self: Box<Self>) -> ProbeResult {
         self.parse_pending();
         let line_ends = std::mem::take(&mut self.line_ends);
+        let shell_commands = std::mem::take(&mut self.shell_commands);
         let mut result = self.check_end();
         // If converted line ends explain the damage, report that cause instead of its symptoms.
         if !result.faults().is_empty()
@@ -143,6 +145,7 @@ impl Probe for CustomDumpProbe {
         {
             result.replace_faults(cause.code, cause.message);
         }
+        shell_commands.report(&mut result);
         result
     }
 }
@@ -301,6 +304,7 @@ impl CustomDumpProbe {
 
         let offset_state = fields.byte()?;
         let offset = fields.bytes(self.offset_bytes)?;
+        entry.find_shell_commands(&mut self.shell_commands);
         if entry.has_data && offset_state != NO_DATA {
             if to_u64(self.missing_blocks.len()) >= self.max_blocks {
                 let limit = self.max_blocks;

@@ -5,6 +5,7 @@
 
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
+use crate::sql_dump::ShellCommands;
 
 /// The values of the header's format field.
 pub(super) const FORMAT_CUSTOM: u8 = 1;
@@ -69,6 +70,25 @@ impl<'b> DumpHeader<'b> {
     }
 }
 
+/// The versions of PostgreSQL that wrote a dump, such as `15.4 (Debian 15.4-1)`. An unknown version is empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DumpVersions {
+    /// The version of the server that was dumped.
+    pub server: String,
+    /// The version of `pg_dump`.
+    pub program: String,
+}
+
+impl DumpVersions {
+    /// Reads the versions from the first bytes of a dump in the custom format, or of a `toc.dat`.
+    pub fn from_header(head: &[u8]) -> Option<Self> {
+        let read = |format| DumpHeader::read(&mut Fields { rest: head }, format)?.ok();
+        let [_, server, program] = read(FORMAT_CUSTOM).or_else(|| read(FORMAT_TAR))?.names;
+        let text = |name: Option<&[u8]>| String::from_utf8_lossy(name.unwrap_or_default()).into_owned();
+        Some(Self { server: text(server), program: text(program) })
+    }
+}
+
 /// An entry of the table of contents, without the format-specific fields at its end.
 pub(super) struct TocEntry<'b> {
     pub(super) number: i64,
@@ -79,6 +99,9 @@ pub(super) struct TocEntry<'b> {
     pub(super) kind: &'b [u8],
     /// The SQL statement that creates the object.
     pub(super) statement: &'b [u8],
+    drop_statement: &'b [u8],
+    /// The statement that loads the rows of a table.
+    copy_statement: &'b [u8],
     schema: &'b [u8],
 }
 
@@ -95,8 +118,8 @@ impl<'b> TocEntry<'b> {
         }
 
         let statement = fields.text()?.unwrap_or_default();
-        let _drop_statement = fields.text()?;
-        let _copy_statement = fields.text()?;
+        let drop_statement = fields.text()?.unwrap_or_default();
+        let copy_statement = fields.text()?.unwrap_or_default();
 
         let schema = fields.text()?.unwrap_or_default();
         let _tablespace = fields.text()?;
@@ -111,7 +134,14 @@ impl<'b> TocEntry<'b> {
 
         // Skip the list of dependencies, which ends with a null string.
         while fields.text()?.is_some() {}
-        Some(Self { number, has_data, tag, kind, statement, schema })
+        Some(Self { number, has_data, tag, kind, statement, drop_statement, copy_statement, schema })
+    }
+
+    /// Records the commands of the operating system that a restore of this entry runs.
+    pub(super) fn find_shell_commands(&self, commands: &mut ShellCommands) {
+        for statements in [self.statement, self.drop_statement, self.copy_statement] {
+            commands.add_statements(statements);
+        }
     }
 
     /// Records in `restored` what a restore of this entry creates. Rows, settings, comments and privileges are not

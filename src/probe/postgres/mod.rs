@@ -27,6 +27,7 @@ pub(crate) use custom_dump::KIND as CUSTOM_DUMP;
 pub(crate) use data_directory::DataDirectories;
 pub(crate) use data_file::{DataFile, StartWal};
 pub(crate) use data_file::{KIND as DATA_FILE, is_data_file, read as read_data_file};
+pub use dump_head::DumpVersions;
 pub(crate) use pages::KIND as PAGES;
 pub(crate) use rows::{KIND as ROWS, RowsProbe, has_rows};
 pub(crate) use toc::{KIND as TOC, LARGE_OBJECTS};

@@ -16,6 +16,7 @@ use crate::evidence::Evidence;
 use crate::kind::ProbeKind;
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
+use crate::sql_dump::ShellCommands;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-toc",
@@ -45,6 +46,7 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
         Ok(toc) => {
             toc.header.add_facts(result);
             toc.restored.report(result);
+            toc.shell_commands.report(result);
             result.add_fact("data-files", toc.files.len().to_string());
             let list = ChecksumList { is_ordered: true, ..required_files(directory, toc.files) };
             result.evidence.push(Evidence::Checksums(Box::new(list)));
@@ -89,6 +91,7 @@ struct Toc<'t> {
     header: DumpHeader<'t>,
     files: Vec<Cow<'t, [u8]>>,
     restored: DumpObjects,
+    shell_commands: ShellCommands,
 }
 
 impl<'t> Toc<'t> {
@@ -101,9 +104,11 @@ impl<'t> Toc<'t> {
         };
         let mut files = Vec::new();
         let mut restored = DumpObjects::default();
+        let mut shell_commands = ShellCommands::default();
         for _ in 0..header.entries {
             let entry = TocEntry::read(&mut fields, header.version)?;
             entry.add_to(&mut restored);
+            entry.find_shell_commands(&mut shell_commands);
             // Assume that there are rows. The sizes of the data files later show whether that is true.
             restored.has_rows |= entry.kind == b"TABLE DATA";
             let file = fields.text()?.filter(|name| !name.is_empty());
@@ -117,6 +122,6 @@ impl<'t> Toc<'t> {
                 files.push(Cow::Owned(format!("blobs_{}.toc", entry.number).into_bytes()));
             }
         }
-        Some(Ok(Self { header, files, restored }))
+        Some(Ok(Self { header, files, restored, shell_commands }))
     }
 }

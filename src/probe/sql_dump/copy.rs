@@ -37,6 +37,8 @@ pub(super) struct CopyReader {
     /// statement.
     line_ends: u64,
     finished_tables: u64,
+    /// The number of rows in all tables before the most recent one.
+    earlier_rows: u64,
 }
 
 impl CopyReader {
@@ -52,12 +54,18 @@ impl CopyReader {
             other_dump: StreamFinder::new(b"\n--\n-- PostgreSQL database"),
             line_ends: 0,
             finished_tables: 0,
+            earlier_rows: 0,
         }
     }
 
     /// Returns the total number of rows in the tables that were read completely.
     pub(super) fn rows(&self) -> u64 {
         self.line_ends.saturating_sub(self.finished_tables)
+    }
+
+    /// Returns the number of rows in the table whose rows have just ended.
+    pub(super) fn last_table_rows(&self) -> u64 {
+        self.rows().saturating_sub(self.earlier_rows)
     }
 
     /// The start of the last `COPY`.
@@ -86,6 +94,7 @@ impl CopyReader {
         let rows_follow = std::mem::take(&mut self.rows_follow);
         if rows_follow {
             // `commas` is kept, because `read_rows` needs it.
+            self.earlier_rows = self.rows();
             self.rows_end.reset();
             self.other_dump.reset();
         } else {

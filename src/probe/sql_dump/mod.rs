@@ -18,9 +18,12 @@ mod definitions;
 mod dialect;
 mod dollar_quotes;
 mod lines;
+mod outline;
+mod shell_commands;
 mod statements;
 mod stream_finder;
 mod syntax;
+mod tokens;
 mod utf8;
 mod values;
 
@@ -37,6 +40,8 @@ use lines::LineReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
 
+pub use outline::{CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName};
+pub(crate) use shell_commands::ShellCommands;
 pub(crate) use utf8::Utf8Check;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
@@ -114,6 +119,7 @@ struct Dump {
     /// Checks the encoding of a PostgreSQL dump that declares UTF-8, because the server refuses invalid bytes. MySQL
     /// dumps are not checked, because they contain binary values unencoded.
     utf8: Option<Utf8Check>,
+    shell_commands: ShellCommands,
 }
 
 /// A PostgreSQL dump declares UTF-8 with this setting.
@@ -177,7 +183,8 @@ impl SqlDumpProbe {
         });
         let is_utf8 = start.program == SqlProgram::PgDump && memchr::memmem::find(&head, UTF8_SETTING).is_some();
         let utf8 = is_utf8.then(|| Utf8Check::starting_at(to_u64(offset)));
-        let mut dump = Dump { reader, contents: DumpContents::new(start.program), messages, utf8 };
+        let contents = DumpContents::new(start.program);
+        let mut dump = Dump { reader, contents, messages, utf8, shell_commands: ShellCommands::default() };
         if start.program == SqlProgram::PgDumpAll {
             dump.contents.missing_database = self.required_database.take();
         }
@@ -189,14 +196,15 @@ impl SqlDumpProbe {
 
 impl Dump {
     fn update(&mut self, bytes: &[u8]) {
-        let Self { reader, contents, messages, utf8 } = self;
+        let Self { reader, contents, messages, utf8, shell_commands } = self;
         if let Some(utf8) = utf8 {
             utf8.update(bytes);
         }
         match reader {
-            DumpReader::Statements(reader) => {
-                reader.update(bytes, &mut |part, offset| contents.add_part(&part, offset))
-            }
+            DumpReader::Statements(reader) => reader.update(bytes, &mut |part, offset| {
+                shell_commands.add_part(&part, Some(offset));
+                contents.add_part(&part, offset);
+            }),
             DumpReader::Lines(reader, statements) => {
                 reader.update(bytes, |line, offset| contents.add_line(line, offset));
                 if let Some(statements) = statements {
@@ -217,7 +225,10 @@ impl Dump {
         let contents = &mut self.contents;
         match &mut self.reader {
             DumpReader::Statements(reader) => {
-                let cutoff = reader.finish(&mut |part, offset| contents.add_part(&part, offset));
+                let cutoff = reader.finish(&mut |part, offset| {
+                    self.shell_commands.add_part(&part, Some(offset));
+                    contents.add_part(&part, offset);
+                });
                 contents.set_rows(reader.rows());
                 if let Some(offset) = reader.changed_value() {
                     let message = "line feeds were converted to CR LF, including those inside values, so a restore \
@@ -344,6 +355,7 @@ impl Probe for SqlDumpProbe {
         } else {
             contents.report_usefulness(&mut result);
         }
+        dump.shell_commands.report(&mut result);
         result
     }
 }

@@ -18,6 +18,7 @@ use super::definitions::DefinitionLines;
 use super::dialect::{Dialect, find_special};
 use super::dollar_quotes::{DollarQuote, TagResult, is_in_name};
 use super::stream_finder::StreamFinder;
+use super::tokens::{Token, TokenReader};
 use super::values::{Flaw, StatementValues};
 use crate::postgres::WrongRow;
 
@@ -38,6 +39,10 @@ pub(super) enum DumpPart<'a> {
     Command(&'a [u8]),
     /// The start of a statement.
     Statement(&'a [u8]),
+    /// The tokens of a statement for PostgreSQL, and the number of rows after its `VALUES`.
+    Tokens(&'a [Token], u64),
+    /// The number of rows that followed the last `COPY`.
+    CopiedRows(u64),
     /// The start of a last statement that has no semicolon.
     Unfinished(&'a [u8]),
     /// Another dump starts where the rows of a table should end.
@@ -90,6 +95,7 @@ pub(super) struct StatementReader {
     copy: CopyReader,
     values: StatementValues,
     definitions: DefinitionLines,
+    tokens: TokenReader,
     /// The offset of the first quoted text after a flaw in the rows. A statement can be a gigabyte long, so its own
     /// offset would not locate the flaw.
     flaw_offset: Option<u64>,
@@ -124,6 +130,7 @@ impl StatementReader {
             copy: CopyReader::new(),
             values: StatementValues::default(),
             definitions: DefinitionLines::default(),
+            tokens: TokenReader::new(Dialect::of(program)),
             flaw_offset: None,
             line: Vec::new(),
             has_crlf: false,
@@ -134,6 +141,11 @@ impl StatementReader {
             comment: Comment::default(),
             routines_end: StreamFinder::new(b"\nDELIMITER ;"),
         }
+    }
+
+    /// Creates a reader for PostgreSQL that reports the tokens of all statements, and not only those of `COPY`.
+    pub(super) fn with_all_tokens() -> Self {
+        Self { tokens: TokenReader::for_all_statements(), ..Self::new(SqlProgram::PgDump, 0) }
     }
 
     /// Passes each part that ends in `bytes` to `report`, with the offset where it starts.
@@ -185,6 +197,11 @@ impl StatementReader {
         }
     }
 
+    /// Returns the tokens of a statement that has not ended yet.
+    pub(super) fn unfinished_tokens(&self) -> &[Token] {
+        self.tokens.tokens()
+    }
+
     /// Returns the total number of rows in the tables that were read completely.
     pub(super) fn rows(&self) -> u64 {
         self.copy.rows()
@@ -196,6 +213,11 @@ impl StatementReader {
     }
 
     fn read_code(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
+        // `psql` also runs `\!` in the middle of a statement.
+        if self.dialect == Dialect::Postgres && self.recent[1] == b'\\' && bytes.starts_with(b"!") {
+            report(DumpPart::Command(b"!"), self.offset.saturating_sub(1));
+        }
+
         let length = find_special(bytes).unwrap_or(bytes.len());
         let (text, rest) = bytes.split_at_checked(length).unwrap_or((bytes, &[]));
         self.add_to_statement(text, self.offset);
@@ -256,6 +278,9 @@ impl StatementReader {
             }
             _ => return self.add_to_statement(&[byte], offset),
         };
+        if let State::Quoted { end } = state {
+            self.tokens.begin_quote(end, last == end);
+        }
         self.enter(state, offset);
     }
 
@@ -280,6 +305,10 @@ impl StatementReader {
 
         let is_delimiter_command = self.dialect == Dialect::Mysql && starts(b"DELIMITER ");
         let has_wrong_line = std::mem::take(&mut self.definitions).is_wrong();
+        if !self.tokens.tokens().is_empty() {
+            report(DumpPart::Tokens(self.tokens.tokens(), self.values.row_count()), self.statement_offset);
+        }
+        self.tokens.clear();
         let mut flaw = self.values.end(self.is_insert);
         if is_delimiter_command {
             flaw = None;
@@ -321,6 +350,7 @@ impl StatementReader {
     fn add_to_statement(&mut self, text: &[u8], offset: u64) {
         self.values.add_code(text);
         self.definitions.add_code(text);
+        self.tokens.add_code(text);
         let kept_bytes = self.statement.len();
         if kept_bytes >= MAX_START_BYTES && !self.is_copy {
             return;
@@ -352,6 +382,7 @@ impl StatementReader {
         }
         self.values.forget_last();
         self.definitions.forget_last();
+        self.tokens.forget_last();
     }
 
     fn read_line(&mut self, bytes: &[u8], is_command: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
@@ -388,6 +419,7 @@ impl StatementReader {
 
     fn read_quoted(&mut self, bytes: &[u8], end: u8) -> usize {
         if std::mem::take(&mut self.is_escaped) {
+            self.tokens.add_quoted(bytes.get(..1).unwrap_or_default());
             return 1;
         }
         // MySQL escapes the line ends in rows, so a literal one is a sign of damage.
@@ -399,6 +431,7 @@ impl StatementReader {
         };
         let text = bytes.get(..found.unwrap_or(bytes.len())).unwrap_or_default();
         self.values.add_quoted(text);
+        self.tokens.add_quoted(text);
         let is_value_in_converted_dump = self.has_crlf && self.is_insert;
         if is_value_in_converted_dump && self.changed_value.is_none() && text.contains(&b'\n') {
             self.changed_value = Some(self.state_offset);
@@ -418,7 +451,10 @@ impl StatementReader {
     fn read_tag(&mut self, bytes: &[u8]) -> usize {
         let (used, result) = self.dollar_quote.read_tag(bytes);
         match result {
-            TagResult::Tag => self.state = State::DollarQuoted,
+            TagResult::Tag => {
+                self.state = State::DollarQuoted;
+                self.tokens.begin_quote(b'$', false);
+            }
             TagResult::NoTag => {
                 self.state = State::Code;
                 self.recent = [b' ', b'$'];
@@ -444,6 +480,7 @@ impl StatementReader {
             Some(RowsEnd::Intact) => {}
             None => return used,
         }
+        report(DumpPart::CopiedRows(self.copy.last_table_rows()), self.state_offset);
         self.return_to_code();
         used
     }
@@ -494,6 +531,7 @@ mod tests {
             ("INSERT INTO `a` VALUES\n(1,'x'),\n(2);\n", wrong(1, 2)),
             ("INSERT INTO `a` (`b,`, `c`) VALUES (1, POINT(1, 2)), (3, NULL);\n", None),
             ("INSERT INTO `a` (`b`, `c`) VALUES (1);\n", wrong(1, 2)),
+            ("INSERT INTO option_values (a, b) VALUES (1, 2), (3, 4);\n", None),
             ("INSERT INTO `a` VALUES (1);\nINSERT INTO `a` VALUES (1,2);\n", wrong(2, 1)),
             ("INSERT INTO `a` VALUES (1);\nINSERT INTO `b` VALUES (1,2);\n", None),
             ("INSERT INTO `a` VALUES (1);\nUNLOCK TABLES;\nINSERT INTO `a` VALUES (1,2);\n", None),

@@ -38,6 +38,8 @@ pub(super) struct StatementValues {
     /// Whether the values in the current bracket are counted. That applies to rows and to the list of columns.
     counts_values: bool,
     rows: RowsState,
+    /// The number of rows that have begun.
+    row_count: u64,
     /// The first bytes after the last row.
     after_row: Vec<u8>,
     /// The number of values that each row must have. It comes from the previous `INSERT` into the same table, or else
@@ -168,10 +170,19 @@ impl StatementValues {
             let previous = self.previous.filter(|(table, _)| *table == self.table_hash);
             self.expected = previous.map(|(_, values)| values);
         }
-        if self.rows == RowsState::Reading && self.after_row.trim_ascii_end() != b"," {
+        // The name of a table may end like the keyword, as in `INSERT INTO option_values (a, b) VALUES`. What looked
+        // like the first row was then the list of columns.
+        let follows_columns = self.row_count == 1
+            && (self.after_row.trim_ascii_end() == b"values" || self.after_row.starts_with(b"overriding "));
+        if follows_columns {
+            self.row_count = 0;
+        } else if self.rows == RowsState::Reading && self.after_row.trim_ascii_end() != b"," {
             self.end_rows();
         } else if self.rows == RowsState::NotStarted && self.recent.ends_with(b"values") {
             self.rows = RowsState::Reading;
+        }
+        if self.rows == RowsState::Reading {
+            self.row_count = self.row_count.saturating_add(1);
         }
         self.counts_values = is_first || self.rows == RowsState::Reading;
         self.after_row.clear();
@@ -214,6 +225,11 @@ impl StatementValues {
         }
         let has_wrong_brackets = ended.depth > 0 || ended.has_stray_bracket;
         has_wrong_brackets.then_some(Flaw::Brackets)
+    }
+
+    /// The number of rows after `VALUES` so far.
+    pub(super) fn row_count(&self) -> u64 {
+        self.row_count
     }
 
     /// The first flaw in the rows so far.

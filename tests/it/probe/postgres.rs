@@ -33,7 +33,7 @@ impl Server {
     }
 
     /// The server whose programs are in this folder.
-    fn of(test: &str, programs: PathBuf) -> Option<Self> {
+    pub fn of(test: &str, programs: PathBuf) -> Option<Self> {
         let is_root =
             std::fs::metadata("/proc/self").map(|own| std::os::unix::fs::MetadataExt::uid(&own) == 0).unwrap();
         if is_root && !program(test, "runuser") {
@@ -58,7 +58,7 @@ impl Server {
         Some(server)
     }
 
-    fn try_shell(&self, script: &str) -> Output {
+    pub fn try_shell(&self, script: &str) -> Output {
         let mut command = if self.is_root { Command::new("runuser") } else { Command::new("sh") };
         if self.is_root {
             command.args(["-u", "postgres", "--", "sh"]);
@@ -95,6 +95,12 @@ impl Drop for Server {
     fn drop(&mut self) {
         let _ = self.try_shell("pg_ctl -D data -m immediate stop");
     }
+}
+
+/// The directories with the programs of each installed version, and of those in the directory `VERITAR_POSTGRES`.
+pub fn all_versions() -> Vec<PathBuf> {
+    let more = std::env::var("VERITAR_POSTGRES").unwrap_or_default();
+    [versions("/usr/lib/postgresql"), versions(&more)].concat()
 }
 
 /// The folders with the programs of each version, oldest first. Debian keeps them side by side.
@@ -380,8 +386,7 @@ const BACKUPS: [(&str, &str, &str); 8] = [
 #[test]
 fn backups_of_every_version() {
     const TEST: &str = "backups_of_every_version";
-    let more = std::env::var("VERITAR_POSTGRES").unwrap_or_default();
-    for programs in versions("/usr/lib/postgresql").into_iter().chain(versions(&more)) {
+    for programs in all_versions() {
         let Some(server) = Server::of(TEST, programs.clone()) else { return };
         server.shell(
             "psql -q -c 'drop table two' -c 'drop tablespace space' -c 'vacuum'

@@ -1,0 +1,119 @@
+//! Finds out what a PostgreSQL dump in SQL restores, and what its restore needs.
+//!
+//! ```text
+//! SQL ──► StatementReader ──► tokens ──► OutlineReader ──► DumpOutline: tables and their rows, roles, extensions, …
+//! ```
+//! A rehearsal prepares a server according to the outline, and compares the restored tables with it. The reader
+//! understands the statements that `pg_dump`, `pg_dumpall` and `pg_restore` write. Names are kept as bytes, in the
+//! encoding of the dump.
+
+mod reader;
+mod roles;
+mod statement;
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+use crate::postgres::DumpVersions;
+
+pub use reader::OutlineReader;
+pub use statement::SqlStatement;
+
+/// A summary of a dump. It contains no data from rows.
+#[derive(Debug, Default)]
+pub struct DumpOutline {
+    /// The versions that wrote the dump.
+    pub versions: DumpVersions,
+    /// The first encoding that the dump declares, such as `UTF8`.
+    pub encoding: Option<String>,
+    /// The content of each database, by name. The key `None` stands for the database in which the restore starts.
+    pub databases: BTreeMap<Option<Vec<u8>>, DumpedDatabase>,
+    /// The databases that the dump creates, by name.
+    pub created_databases: BTreeMap<Vec<u8>, CreatedDatabase>,
+    /// The roles that own objects, or that privileges and policies refer to.
+    pub used_roles: BTreeSet<Vec<u8>>,
+    /// The roles that the dump creates.
+    pub created_roles: BTreeSet<Vec<u8>>,
+    /// The roles that the dump makes superusers.
+    pub superusers: BTreeSet<Vec<u8>>,
+    /// The first superuser that granted the membership in a role.
+    pub granting_superuser: Option<Vec<u8>>,
+    /// The tablespaces in which the dump stores objects.
+    pub used_tablespaces: BTreeSet<Vec<u8>>,
+    /// The name and the directory of each tablespace that the dump creates.
+    pub created_tablespaces: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The extensions that the dump installs.
+    pub extensions: BTreeSet<Vec<u8>>,
+    /// Whether the dump has anything to restore, apart from settings and empty databases.
+    pub has_content: bool,
+    /// Whether a statement changes what the server writes to its log.
+    pub changes_logging: bool,
+    /// Whether the dump has more objects than an outline can hold, so that the outline is incomplete.
+    pub is_too_large: bool,
+    /// The hashes of the keywords and names in definitions.
+    words: HashSet<u64>,
+    /// The hashes of the statements with which `--clean` drops objects before the dump creates them.
+    initial_drops: HashSet<u64>,
+}
+
+/// The content of one database of a dump.
+#[derive(Debug, Default)]
+pub struct DumpedDatabase {
+    /// The encoding of the names in this database.
+    pub encoding: Option<String>,
+    /// The tables that the dump creates or loads rows into. Foreign tables are left out.
+    pub tables: BTreeMap<TableName, DumpedTable>,
+    /// The number of large objects.
+    pub large_objects: u64,
+    /// Whether the dump creates an event trigger, which may add rows during the restore.
+    pub has_event_trigger: bool,
+}
+
+/// The settings of a `CREATE DATABASE`.
+#[derive(Debug, Default)]
+pub struct CreatedDatabase {
+    /// The locales of the operating system that the database uses, such as `en_US.UTF-8`.
+    pub locales: BTreeSet<Vec<u8>>,
+}
+
+/// The name of a table within its database.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TableName {
+    /// The name of the schema.
+    pub schema: Vec<u8>,
+    /// The name of the table in that schema.
+    pub table: Vec<u8>,
+}
+
+/// A table of a dump.
+#[derive(Debug, Default)]
+pub struct DumpedTable {
+    /// Whether the dump creates the table. Otherwise, it belongs to an extension, or the dump has only data.
+    pub is_created: bool,
+    /// Whether the table stores its rows in partitions.
+    pub is_partitioned: bool,
+    /// The table of which this one is a partition.
+    pub parent: Option<TableName>,
+    /// The number of rows that the dump loads into the table under this name.
+    pub rows: u64,
+    /// Whether the dump also loads rows that cannot be counted, as with `INSERT … SELECT`.
+    pub has_uncounted_rows: bool,
+}
+
+impl DumpOutline {
+    /// Whether `word` is a keyword or a name in the definitions of the dump. Printing such a word reveals no row.
+    pub fn has_word(&self, word: &[u8]) -> bool {
+        self.words.contains(&hash_of(word))
+    }
+
+    /// Whether `statement` is one of those with which `--clean` drops objects before the dump creates them.
+    pub fn is_initial_drop(&self, statement: &SqlStatement) -> bool {
+        self.initial_drops.contains(&hash_of(statement.tokens()))
+    }
+}
+
+fn hash_of<T: Hash>(items: &[T]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    items.hash(&mut hasher);
+    hasher.finish()
+}

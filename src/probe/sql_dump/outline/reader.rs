@@ -1,0 +1,357 @@
+//! Builds the outline of a dump from its statements.
+
+use super::roles::used_roles;
+use super::{DumpOutline, DumpedDatabase, DumpedTable, TableName, hash_of};
+use crate::sql_dump::statements::{DumpPart, StatementReader};
+use crate::sql_dump::tokens::{Token, after, after_first, after_optional};
+
+/// The memory that an outline may use. It is enough for half a million tables.
+const MAX_BYTES: usize = 256 << 20;
+/// The memory that is charged for each table, role or other object, in addition to any path.
+const OBJECT_BYTES: usize = 512;
+/// The number of different words that are remembered. Further words are merely left out of messages.
+const MAX_WORDS: usize = 1 << 20;
+/// The number of initial `DROP` statements that are remembered.
+const MAX_DROPS: usize = 1 << 22;
+
+/// The settings that decide whether and how the server logs an error.
+const LOG_SETTINGS: [&str; 4] = ["log_min_messages", "log_min_error_statement", "log_error_verbosity", "lc_messages"];
+
+/// Reads a PostgreSQL dump in SQL, in pieces of any size, and returns its [`DumpOutline`].
+pub struct OutlineReader {
+    statements: StatementReader,
+    builder: OutlineBuilder,
+}
+
+impl Default for OutlineReader {
+    fn default() -> Self {
+        Self { statements: StatementReader::with_all_tokens(), builder: OutlineBuilder::default() }
+    }
+}
+
+impl OutlineReader {
+    /// Reads the next piece of the dump.
+    pub fn update(&mut self, bytes: &[u8]) {
+        self.statements.update(bytes, &mut |part, _| self.builder.add_part(&part));
+    }
+
+    /// Ends the dump.
+    pub fn finish(self) -> DumpOutline {
+        self.builder.outline
+    }
+}
+
+#[derive(Default)]
+struct OutlineBuilder {
+    outline: DumpOutline,
+    held_bytes: usize,
+    /// The database of the last `\connect`.
+    database: Option<Vec<u8>>,
+    /// The first schema in the search path. Dumps before 2018 rely on it instead of naming the schema of each table.
+    schema: Option<Vec<u8>>,
+    /// The table of the `COPY` whose rows are being read.
+    copied_table: Option<TableName>,
+    /// Whether the current dump has begun to create objects. The statements of `--clean` come before that.
+    has_created: bool,
+    /// Whether the statements belong to a function whose body is `BEGIN ATOMIC … END`, and so are not executed.
+    is_in_function: bool,
+}
+
+impl OutlineBuilder {
+    fn add_part(&mut self, part: &DumpPart<'_>) {
+        self.outline.is_too_large |= self.held_bytes > MAX_BYTES || self.outline.initial_drops.len() > MAX_DROPS;
+        if self.outline.is_too_large {
+            return;
+        }
+        match part {
+            DumpPart::Comment(text) => self.add_comment(text.trim_ascii()),
+            DumpPart::Command(text) => self.add_command(text.trim_ascii()),
+            DumpPart::Tokens(tokens, rows) => self.add_statement(tokens, *rows),
+            DumpPart::CopiedRows(rows) => {
+                if let Some(name) = self.copied_table.take() {
+                    self.add_rows(name, Some(*rows));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn add_comment(&mut self, text: &[u8]) {
+        let versions = &mut self.outline.versions;
+        if let Some(version) = text.strip_prefix(b"Dumped from database version ") {
+            versions.server = String::from_utf8_lossy(version).into_owned();
+        } else if let Some(version) = text.strip_prefix(b"Dumped by pg_dump version ") {
+            versions.program = String::from_utf8_lossy(version).into_owned();
+        } else if text == b"PostgreSQL database dump" {
+            self.has_created = false;
+        }
+    }
+
+    fn add_command(&mut self, text: &[u8]) {
+        if let Some(arguments) = text.strip_prefix(b"connect ").or_else(|| text.strip_prefix(b"c ")) {
+            self.database = Some(connected_database(arguments.trim_ascii_start()));
+            self.schema = None;
+            self.has_created = false;
+        }
+    }
+
+    fn add_statement(&mut self, tokens: &[Token], rows: u64) {
+        if self.is_in_function {
+            self.is_in_function = after(tokens, "end").is_none();
+            return;
+        }
+        if let Some(rest) = after(tokens, "insert into") {
+            return self.add_insert(tokens, rest, rows);
+        }
+
+        self.add_words(tokens);
+        if !self.has_created && is_drop(tokens) {
+            self.outline.initial_drops.insert(hash_of(tokens));
+            return;
+        }
+        for role in used_roles(tokens) {
+            let is_new = self.outline.used_roles.insert(role.to_vec());
+            self.charge(is_new, role.len());
+        }
+
+        if let Some(rest) = after(tokens, "set") {
+            self.add_setting(after_optional(after_optional(rest, "session"), "local"));
+        } else if let Some(rest) = after(tokens, "select") {
+            self.add_select(rest);
+        } else if let Some(rest) = after(tokens, "create") {
+            self.has_created = true;
+            self.add_creation(after_optional(rest, "or replace"));
+        } else if let Some(rest) = after(tokens, "alter") {
+            self.add_alteration(rest);
+        } else if let Some(rest) = after(tokens, "copy") {
+            self.add_copy(rest);
+        } else if after(tokens, "grant").is_some() {
+            self.add_grant(tokens);
+        }
+    }
+
+    fn add_words(&mut self, tokens: &[Token]) {
+        if self.outline.words.len() < MAX_WORDS {
+            self.outline.words.extend(tokens.iter().filter_map(Token::name).map(hash_of));
+        }
+    }
+
+    /// Adds an `INSERT`. `rest` begins with the name of the table, and `rows` is the number of rows after `VALUES`.
+    fn add_insert(&mut self, tokens: &[Token], rest: &[Token], rows: u64) {
+        let Some((name, after_name)) = self.table_name(rest) else { return };
+        // Only the words up to the name of the table are certainly not data.
+        self.add_words(tokens.get(..tokens.len().saturating_sub(after_name.len())).unwrap_or_default());
+        let rows = if after(after_name, "default values").is_some() { 1 } else { rows };
+        self.add_rows(name, (rows > 0).then_some(rows));
+    }
+
+    fn add_copy(&mut self, tokens: &[Token]) {
+        let Some((name, rest)) = self.table_name(tokens) else { return };
+        let Some(source) = after_first(rest, "from") else { return };
+        // With options, a row may have several lines.
+        if after(source, "stdin").is_some_and(<[Token]>::is_empty) {
+            self.copied_table = Some(name);
+        } else {
+            self.add_rows(name, None);
+        }
+    }
+
+    /// Adds rows to a table. `rows` is `None` if they cannot be counted.
+    fn add_rows(&mut self, name: TableName, rows: Option<u64>) {
+        self.has_created = true;
+        self.outline.has_content = true;
+        let table = self.table(name);
+        table.rows = table.rows.saturating_add(rows.unwrap_or_default());
+        table.has_uncounted_rows |= rows.is_none();
+    }
+
+    /// Adds the tokens after `SET`.
+    fn add_setting(&mut self, tokens: &[Token]) {
+        let [name, _, value, ..] = tokens else { return };
+        let Some((name, value)) = name.name().zip(value.text().or_else(|| value.name())) else { return };
+        match name {
+            b"client_encoding" => {
+                let encoding = String::from_utf8_lossy(value).to_ascii_uppercase();
+                self.outline.encoding.get_or_insert_with(|| encoding.clone());
+                // A later setting belongs to the next database, whose dump begins before its `\connect`.
+                self.current_database().encoding.get_or_insert(encoding);
+            }
+            b"default_tablespace" => self.use_tablespace(value),
+            b"search_path" => self.schema = Some(value.to_vec()),
+            _ => self.outline.changes_logging |= is_log_setting(name),
+        }
+    }
+
+    /// Adds the tokens after `SELECT`.
+    fn add_select(&mut self, tokens: &[Token]) {
+        if let Some([_, Token::Text(name), ..]) = after_first(tokens, "set_config") {
+            self.outline.changes_logging |= is_log_setting(name);
+        } else if after_first(tokens, "lo_create").is_some() {
+            self.outline.has_content = true;
+            let database = self.current_database();
+            database.large_objects = database.large_objects.saturating_add(1);
+        }
+    }
+
+    /// Adds the tokens after `CREATE`.
+    fn add_creation(&mut self, tokens: &[Token]) {
+        if let Some((name, options)) = named(tokens, "database") {
+            return self.add_database(name, options);
+        }
+        self.outline.has_content = true;
+
+        if let Some(rest) = after(after_optional(tokens, "unlogged"), "table") {
+            self.add_table(after_optional(rest, "if not exists"));
+        } else if let Some((name, _)) = named(tokens, "extension") {
+            let is_new = self.outline.extensions.insert(name.to_vec());
+            self.charge(is_new, 0);
+        } else if let Some((name, options)) = named(tokens, "tablespace") {
+            let location = options.iter().find_map(Token::text).unwrap_or_default();
+            self.outline.created_tablespaces.insert(name.to_vec(), location.to_vec());
+            self.charge(true, location.len());
+        } else if after(tokens, "user mapping").is_none()
+            && let Some((name, _)) = named(tokens, "role").or_else(|| named(tokens, "user"))
+        {
+            let is_new = self.outline.created_roles.insert(name.to_vec());
+            self.charge(is_new, 0);
+        } else if after(tokens, "event trigger").is_some() {
+            self.current_database().has_event_trigger = true;
+        } else if after(tokens, "function").or_else(|| after(tokens, "procedure")).is_some() {
+            // An empty body ends in the same statement.
+            self.is_in_function = after_first(tokens, "begin atomic").is_some_and(|body| after(body, "end").is_none());
+        }
+    }
+
+    fn add_database(&mut self, name: &[u8], options: &[Token]) {
+        self.charge(true, 0);
+        self.outline.created_databases.entry(name.to_vec()).or_default();
+        for option in options.windows(3) {
+            let [key, Token::Symbol(b'='), value] = option else { continue };
+            if let Some(tablespace) = value.name().filter(|_| key.is("tablespace")) {
+                self.use_tablespace(tablespace);
+            } else if let Some(locale) = value.text()
+                && ["locale", "lc_collate", "lc_ctype"].iter().any(|word| key.is(word))
+            {
+                self.charge(true, locale.len());
+                self.outline.created_databases.entry(name.to_vec()).or_default().locales.insert(locale.to_vec());
+            }
+        }
+    }
+
+    /// Adds the tokens after `CREATE TABLE`.
+    fn add_table(&mut self, tokens: &[Token]) {
+        let Some((name, rest)) = self.table_name(tokens) else { return };
+        let parent = after(rest, "partition of").and_then(|rest| self.table_name(rest)).map(|(parent, _)| parent);
+        let is_partitioned = after_first(rest, "partition by").is_some();
+        let has_uncounted_rows = after(rest, "as").is_some();
+        *self.table(name) = DumpedTable { is_created: true, is_partitioned, parent, rows: 0, has_uncounted_rows };
+    }
+
+    /// Adds the tokens after `ALTER`.
+    fn add_alteration(&mut self, tokens: &[Token]) {
+        if let Some(rest) = after(tokens, "system") {
+            self.outline.changes_logging |= rest.iter().filter_map(Token::name).any(|name| name.starts_with(b"log"));
+        } else if let Some((name, options)) = named(tokens, "role") {
+            if after(options, "with superuser").is_some() {
+                let is_new = self.outline.superusers.insert(name.to_vec());
+                self.charge(is_new, 0);
+            }
+        } else if let Some(rest) = after(tokens, "table")
+            && let Some((parent, rest)) = self.table_name(after_optional(rest, "only"))
+            && let Some((partition, _)) = after(rest, "attach partition").and_then(|rest| self.table_name(rest))
+        {
+            // A partition that is not known is a foreign table.
+            if let Some(partition) = self.current_database().tables.get_mut(&partition) {
+                partition.parent = Some(parent.clone());
+            }
+            self.table(parent).is_partitioned = true;
+        }
+    }
+
+    fn add_grant(&mut self, tokens: &[Token]) {
+        let grantor = after_first(tokens, "granted by").and_then(|rest| rest.first()?.name());
+        if let Some(grantor) = grantor.filter(|grantor| self.outline.superusers.contains(*grantor)) {
+            self.outline.granting_superuser.get_or_insert_with(|| grantor.to_vec());
+        }
+    }
+
+    fn use_tablespace(&mut self, name: &[u8]) {
+        // An empty name stands for the tablespace of the database.
+        let is_new = !name.is_empty() && self.outline.used_tablespaces.insert(name.to_vec());
+        self.charge(is_new, name.len());
+    }
+
+    /// Reads the name of a table at the start of `tokens`. Also returns the tokens after it.
+    fn table_name<'t>(&self, tokens: &'t [Token]) -> Option<(TableName, &'t [Token])> {
+        let (schema, table, rest) = match tokens {
+            [schema, Token::Symbol(b'.'), table, rest @ ..] => (schema.name()?, table, rest),
+            [table, rest @ ..] => (self.schema.as_deref().unwrap_or(b"public"), table, rest),
+            [] => return None,
+        };
+        Some((TableName { schema: schema.to_vec(), table: table.name()?.to_vec() }, rest))
+    }
+
+    fn current_database(&mut self) -> &mut DumpedDatabase {
+        self.charge(!self.outline.databases.contains_key(&self.database), 0);
+        self.outline.databases.entry(self.database.clone()).or_default()
+    }
+
+    fn table(&mut self, name: TableName) -> &mut DumpedTable {
+        let is_new = !self.current_database().tables.contains_key(&name);
+        self.charge(is_new, name.schema.len());
+        self.current_database().tables.entry(name).or_default()
+    }
+
+    /// Counts the memory for an object, if it `is_new`.
+    fn charge(&mut self, is_new: bool, further_bytes: usize) {
+        if is_new {
+            self.held_bytes = self.held_bytes.saturating_add(OBJECT_BYTES).saturating_add(further_bytes);
+        }
+    }
+}
+
+/// Reads `KIND [IF NOT EXISTS] NAME` at the start of `tokens`. Returns the name and the tokens after it.
+fn named<'t>(tokens: &'t [Token], kind: &str) -> Option<(&'t [u8], &'t [Token])> {
+    let (name, rest) = after_optional(after(tokens, kind)?, "if not exists").split_first()?;
+    Some((name.name()?, rest))
+}
+
+fn is_log_setting(name: &[u8]) -> bool {
+    LOG_SETTINGS.iter().any(|setting| name.eq_ignore_ascii_case(setting.as_bytes()))
+}
+
+/// Whether a statement is of a kind that `--clean` writes.
+fn is_drop(tokens: &[Token]) -> bool {
+    let drops_a_part = after(tokens, "alter").is_some_and(|rest| rest.iter().any(|token| token.is("drop")));
+    let drops_large_object = after(tokens, "select").is_some_and(|rest| after_first(rest, "lo_unlink").is_some());
+    // A view in a cycle of dependencies is first replaced with a dummy.
+    let replaces_view = after(tokens, "create or replace view").is_some();
+    after(tokens, "drop").is_some() || drops_a_part || drops_large_object || replaces_view
+}
+
+/// Returns the database that the arguments of `\connect` name. They have one of three forms: `shop`, `"Shop"`, or
+/// `-reuse-previous=on "dbname='my shop'"`.
+fn connected_database(arguments: &[u8]) -> Vec<u8> {
+    let arguments = arguments.strip_prefix(b"-reuse-previous=on ").unwrap_or(arguments);
+    let mut argument = Vec::new();
+    let mut bytes = arguments.iter().copied().peekable();
+    let mut is_quoted = false;
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' if is_quoted && bytes.next_if_eq(&b'"').is_some() => argument.push(byte),
+            b'"' => is_quoted = !is_quoted,
+            b' ' | b';' if !is_quoted => break,
+            _ => argument.push(byte),
+        }
+    }
+
+    let Some(value) = argument.strip_prefix(b"dbname='").and_then(|value| value.strip_suffix(b"'")) else {
+        return argument;
+    };
+    let mut name = Vec::new();
+    let mut bytes = value.iter().copied();
+    while let Some(byte) = bytes.next() {
+        name.extend(if byte == b'\\' { bytes.next() } else { Some(byte) });
+    }
+    name
+}
