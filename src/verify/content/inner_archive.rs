@@ -206,7 +206,8 @@ impl InnerArchive {
             if is_about_no_data(&finding) || finding.code == &code::RULES_NONE {
                 continue;
             }
-            if finding.code.area() == "content" || LOSS_WARNINGS.contains(&finding.code) {
+            let runs_commands = finding.code == &code::SQL_RUNS_COMMANDS;
+            if finding.code.area() == "content" || runs_commands || LOSS_WARNINGS.contains(&finding.code) {
                 damage.push(to_fault(finding));
                 continue;
             }
