@@ -38,7 +38,7 @@ pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use listing::MemberLine;
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
-pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
+pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredTable, Step};
 pub use repair::{MemberCondition, RepairGap, RepairMethod, RepairReport, RepairStatus, RepairedMember};
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
 

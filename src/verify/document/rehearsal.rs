@@ -1,5 +1,4 @@
-//! Defines the report of `veritar rehearse`, which tests backups by restoring them into a temporary Docker
-//! engine.
+//! Defines the report of `veritar rehearse`, which tests backups by restoring them into a temporary server.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -52,6 +51,36 @@ pub struct RehearsedArchive {
     pub findings: Vec<Finding>,
     /// A description of the parts of a real restore that the rehearsal could not try.
     pub not_tried: Option<Cow<'static, str>>,
+    /// The tables of the restored dumps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<RestoredTable>,
+    /// The roles, tablespaces and extensions that a restore of the dumps needs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub prerequisites: Vec<Prerequisite>,
+}
+
+/// The rows of one table of a dump.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredTable {
+    /// The path of the dump, if it is a member of the archive.
+    pub member: Option<String>,
+    /// The name of the database, if the dump states it.
+    pub database: Option<String>,
+    /// The name of the table, with its schema.
+    pub table: String,
+    /// The number of rows in the dump.
+    pub expected: u64,
+    /// The number of rows after the restore. It is `None` if the table is missing or could not be counted.
+    pub restored: Option<u64>,
+}
+
+/// Something that a restore needs, and that the dump does not create.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Prerequisite {
+    /// The kind of the thing, such as `role`, `tablespace` or `extension`.
+    pub kind: Cow<'static, str>,
+    /// Its name.
+    pub name: String,
 }
 
 /// A step of a rehearsal.
