@@ -79,8 +79,11 @@ pub use record::{AuditedArchive, StatedTime, date_in, time_in_name};
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use rehearse::report::RehearsalRun;
 pub use rehearse::sandbox::missing_for_sandbox;
+pub use rehearse::source::open_directory;
 pub use rehearse::work_dir::WorkDir;
-pub use rehearse::{Rehearsal, RehearsalOptions, VerifiedArchive, rehearse, rehearsed_with_images};
+pub use rehearse::{
+    Rehearsal, RehearsalOptions, VerifiedArchive, is_named_like_cluster_backup, rehearse, rehearsed_with_images,
+};
 pub use render::{
     AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
     write_restore_losses, write_restore_step,
