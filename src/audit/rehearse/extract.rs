@@ -3,6 +3,8 @@
 //! Only directories, regular files and hard links to those files are written, and only the owner can access them. Any
 //! other member is an error, because products do not write them. After an error, the directory is removed.
 //!
+//! [`extract_files`] is for backups of ordinary files, in which links and special files are normal.
+//!
 //! [`decode_archive`] writes the whole tar to one file instead, with the same limits on bytes and disk space.
 
 use std::fs::{DirBuilder, File};
@@ -15,7 +17,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::fs::fstatvfs;
 use veritar_archive::{
-    MemberAction, MetadataPolicy, Sink, UnpackError, UnpackOptions, Unpacker, check_extracted_bytes,
+    MemberAction, MetadataPolicy, RefusalReason, Sink, SkipAllSink, UnpackError, UnpackOptions, Unpacker,
+    check_extracted_bytes,
 };
 use veritar_core::code::Severity;
 use veritar_core::{
@@ -27,7 +30,7 @@ use veritar_verify::{Archive, ArchiveReader, Digests, Error, ReadOptions, walk};
 /// The maximum depth of a path. Removing a deeper tree would exceed the usual limit of open files.
 const MAX_DEPTH: usize = 64;
 /// The amount of disk space that extraction leaves free for other programs.
-const RESERVED_BYTES: u64 = 256 << 20;
+pub(super) const RESERVED_BYTES: u64 = 256 << 20;
 
 /// The reason why an archive could not be extracted.
 #[derive(Debug, thiserror::Error)]
@@ -40,9 +43,12 @@ pub enum ExtractError {
         /// The reason, as a lower-case phrase.
         reason: String,
     },
-    /// The archive exceeds a limit on members or bytes, or the free disk space.
+    /// The archive exceeds a limit on members or bytes, or has a name that this file system does not allow.
     #[error("{0}")]
     Limit(String),
+    /// The archive exceeds the free disk space.
+    #[error("{0}")]
+    NoSpace(String),
     /// Writing failed.
     #[error("failed to write {member}: {error}")]
     Write {
@@ -61,6 +67,20 @@ pub enum ExtractError {
     /// The archive could not be read.
     #[error(transparent)]
     Read(#[from] Error),
+}
+
+impl ExtractError {
+    /// Turns a lack of space into a write error. For dumps and files, a full work directory has the same exit code
+    /// whether it is noticed in advance or by the server.
+    pub(super) fn with_full_disk_as_error(self) -> Self {
+        match self {
+            Self::NoSpace(message) => Self::Write {
+                member: "to the work directory".to_owned(),
+                error: io::Error::new(io::ErrorKind::StorageFull, message),
+            },
+            other => other,
+        }
+    }
 }
 
 impl From<UnpackError> for ExtractError {
@@ -102,40 +122,89 @@ pub fn extract_archive(
     stop: &AtomicBool,
     select: impl Select,
 ) -> Result<Extracted, ExtractError> {
-    let target_error = |error| ExtractError::Write { member: "the target directory".to_owned(), error };
-    DirBuilder::new().mode(0o700).create(target).map_err(target_error)?;
-
-    let write = || {
-        let root = File::open(target).map_err(target_error)?;
-        // Some files, such as the database of a Swarm, are mostly zeros.
-        let (limits, threads) = (&options.limits, options.threads);
-        let unpacking = UnpackOptions { limits, threads, metadata: MetadataPolicy::Private, makes_holes: true };
-        let unpacker = Unpacker::new(root.try_clone().map_err(target_error)?.into(), unpacking);
-        // The error is stored outside the extractor, because `walk` does not return the extractor after a stop.
-        let mut error = None;
-        let extractor = Extractor {
-            unpacker,
-            root,
-            select,
-            stop,
-            free_space: FreeSpace::default(),
-            extracted: Extracted::default(),
-            error: &mut error,
-        };
-
-        let (outcome, extractor) = walk(archive, extractor, options, secrets)?.settle().into_parts();
-        let extracted = extractor.filter(|_| outcome.is_complete()).map(Extractor::finish);
-        match (error, extracted) {
-            (Some(error), _) => Err(error),
-            (None, Some(extracted)) => Ok(Extracted { archive: outcome.digests, ..extracted? }),
-            (None, None) => Err(ExtractError::Incomplete),
-        }
-    };
-    let written = write();
+    create_target(target)?;
+    let members = Members { select, accepted: Accepted::FilesOnly, observer: &mut SkipAllSink };
+    let written = extract(archive, options, secrets, target, stop, members);
     if written.is_err() {
         let _ = std::fs::remove_dir_all(target);
     }
     written
+}
+
+/// Like [`extract_archive`], but accepts all kinds of members, and also shows each of them to `observer`.
+///
+/// After an error, the caller has to remove the directory.
+pub(super) fn extract_files(
+    archive: Archive,
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    target: &Path,
+    stop: &AtomicBool,
+    select: impl Select,
+    observer: &mut dyn Sink,
+) -> Result<Extracted, ExtractError> {
+    create_target(target)?;
+    let members = Members { select, accepted: Accepted::AllKinds, observer };
+    extract(archive, options, secrets, target, stop, members).map_err(ExtractError::with_full_disk_as_error)
+}
+
+/// The kinds of members that an archive may have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Accepted {
+    FilesOnly,
+    AllKinds,
+}
+
+/// Says what happens to the members of an archive.
+struct Members<'a, S> {
+    select: S,
+    accepted: Accepted,
+    observer: &'a mut dyn Sink,
+}
+
+/// Extracts into the empty directory `target`.
+fn extract(
+    archive: Archive,
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    target: &Path,
+    stop: &AtomicBool,
+    members: Members<'_, impl Select>,
+) -> Result<Extracted, ExtractError> {
+    let root = File::open(target).map_err(target_error)?;
+    // Some files, such as the database of a Swarm, are mostly zeros.
+    let (limits, threads) = (&options.limits, options.threads);
+    let unpacking = UnpackOptions { limits, threads, metadata: MetadataPolicy::Private, makes_holes: true };
+    let unpacker = Unpacker::new(root.try_clone().map_err(target_error)?.into(), unpacking);
+    // The error is stored outside the extractor, because `walk` does not return the extractor after a stop.
+    let mut error = None;
+    let extractor = Extractor {
+        unpacker,
+        root,
+        select: members.select,
+        accepted: members.accepted,
+        observer: members.observer,
+        stop,
+        free_space: FreeSpace::default(),
+        extracted: Extracted::default(),
+        error: &mut error,
+    };
+
+    let (outcome, extractor) = walk(archive, extractor, options, secrets)?.settle().into_parts();
+    let extracted = extractor.filter(|_| outcome.is_complete()).map(Extractor::finish);
+    match (error, extracted) {
+        (Some(error), _) => Err(error),
+        (None, Some(extracted)) => Ok(Extracted { archive: outcome.digests, ..extracted? }),
+        (None, None) => Err(ExtractError::Incomplete),
+    }
+}
+
+fn create_target(target: &Path) -> Result<(), ExtractError> {
+    DirBuilder::new().mode(0o700).create(target).map_err(target_error)
+}
+
+fn target_error(error: io::Error) -> ExtractError {
+    ExtractError::Write { member: "the target directory".to_owned(), error }
 }
 
 /// Writes the tar inside `archive` to the new file `target`, without its compression and encryption. Returns the
@@ -224,7 +293,7 @@ impl FreeSpace {
             self.bytes = space.f_bavail.saturating_mul(space.f_frsize);
         }
         if self.bytes < needed {
-            return Err(ExtractError::Limit(format!(
+            return Err(ExtractError::NoSpace(format!(
                 "not enough free space for {} of {}: {} are free, and {} must stay free; choose another --work-dir",
                 human_bytes(bytes),
                 escaped_short(member),
@@ -242,6 +311,8 @@ struct Extractor<'a, S> {
     unpacker: Unpacker,
     root: File,
     select: S,
+    accepted: Accepted,
+    observer: &'a mut dyn Sink,
     stop: &'a AtomicBool,
     free_space: FreeSpace,
     extracted: Extracted,
@@ -258,33 +329,41 @@ impl<S: Select> Extractor<'_, S> {
             return Ok(MemberAction::Skip);
         }
 
-        let refused = |reason: &str| refused(entry.path, reason);
-        let selected = (self.select)(&normalized(entry.path)).map_err(|reason| refused(&reason))?;
-        let Some(path) = selected.filter(|path| !path.is_empty()) else { return Ok(MemberAction::Skip) };
-        if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
-            return Err(refused(&format!("it is more than {MAX_DEPTH} directories deep")));
-        }
-        let original = match entry.kind {
-            EntryKind::Directory | EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => Vec::new(),
-            EntryKind::Hardlink => (self.select)(&normalized(entry.link))
-                .map_err(|reason| refused(&reason))?
-                .ok_or_else(|| refused("it is a hard link to a file that is not extracted"))?,
-            EntryKind::Symlink => return Err(refused("it is a symbolic link")),
-            _ => return Err(refused("it is a special file")),
+        let observed = self.observer.entry(entry);
+        let Some(path) = self.selected_path(entry, entry.path)?.filter(|path| !path.is_empty()) else {
+            return Ok(observed);
         };
+        let link = match entry.kind {
+            EntryKind::Hardlink => self.selected_path(entry, entry.link)?,
+            EntryKind::Symlink => Some(entry.link.to_vec()),
+            _ => Some(Vec::new()),
+        };
+        if self.accepted == Accepted::FilesOnly {
+            check_is_plain(entry, &path, link.is_some())?;
+        }
+        let Some(link) = link else { return Ok(observed) };
 
-        self.unpacker.add(entry, &path, &original)?;
+        let is_added = self.unpacker.add(entry, &path, &link)?;
         // Only the stored bytes need disk space, because the holes of a sparse file are not written.
         self.free_space.reserve(&self.root, entry.path, known_size(entry.stored_size).unwrap_or_default())?;
-        self.extracted.files += u64::from(entry.kind != EntryKind::Directory);
+        self.extracted.files += u64::from(is_added && entry.kind != EntryKind::Directory);
         Ok(if entry.kind.is_file() { MemberAction::Read } else { MemberAction::Skip })
     }
 
+    /// Returns the place below the target for `path`, which is the path or the link target of `entry`.
+    fn selected_path(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<Option<Vec<u8>>, ExtractError> {
+        (self.select)(&normalized(path)).map_err(|reason| refused(entry.path, &reason))
+    }
+
     fn finish(self) -> Result<Extracted, ExtractError> {
-        match self.unpacker.finish()?.refused.first() {
-            Some(member) => Err(refused(&member.path, &member.reason.to_string())),
-            None => Ok(self.extracted),
+        let unpacked = self.unpacker.finish()?;
+        let Some(member) = unpacked.refused.first() else { return Ok(self.extracted) };
+        let error = refused(&member.path, &member.reason.to_string());
+        let depends_on_file_system = matches!(member.reason, RefusalReason::SameName | RefusalReason::InvalidName);
+        if depends_on_file_system && self.accepted == Accepted::AllKinds {
+            return Err(ExtractError::Limit(format!("{error}; choose another --work-dir")));
         }
+        Err(error)
     }
 
     fn check_stop(&self) -> Result<(), ExtractError> {
@@ -307,21 +386,39 @@ impl<S: Select> Sink for Extractor<'_, S> {
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.observer.data(chunk)?;
         self.extracted.bytes = self.extracted.bytes.saturating_add(to_u64(chunk.bytes.len()));
         let written = self.check_stop().and_then(|()| Ok(self.unpacker.write(&chunk.bytes)?));
         self.stop_on_error(written)
     }
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        self.observer.hole(bytes)?;
         self.extracted.bytes = self.extracted.bytes.saturating_add(bytes);
         let written = self.unpacker.hole(bytes).map_err(ExtractError::from);
         self.stop_on_error(written)
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        self.observer.end(is_complete)?;
         self.unpacker.end();
         self.stop_on_error(if is_complete { Ok(()) } else { Err(ExtractError::Incomplete) })
     }
+}
+
+/// Refuses a member that a product never writes. `has_original` is false for a hard link to a skipped member.
+fn check_is_plain(entry: &Entry<'_>, path: &[u8], has_original: bool) -> Result<(), ExtractError> {
+    if path.split(|byte| *byte == b'/').count() > MAX_DEPTH {
+        return Err(refused(entry.path, &format!("it is more than {MAX_DEPTH} directories deep")));
+    }
+    let reason = match entry.kind {
+        EntryKind::Directory | EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => return Ok(()),
+        EntryKind::Hardlink if has_original => return Ok(()),
+        EntryKind::Hardlink => "it is a hard link to a file that is not extracted",
+        EntryKind::Symlink => "it is a symbolic link",
+        _ => "it is a special file",
+    };
+    Err(refused(entry.path, reason))
 }
 
 fn refused(member: &[u8], reason: &str) -> ExtractError {

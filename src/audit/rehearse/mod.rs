@@ -8,13 +8,21 @@
 //! Each product has a module that restores it: `swarm`, `ucp` (the management layer of Docker Enterprise), `etcd` and
 //! `registry` (including Docker Trusted Registry, DTR). The *engine* is the server program that reads the restored
 //! data. It has no network access and runs none of the restored workload.
+//!
+//! `content` handles all other backups. It extracts their files, and passes dumps and databases to `postgres` and
+//! `sqlite`. These two run their programs in a `confinement`, which unlike the `sandbox` of the others needs no root.
 
+mod confinement;
+mod content;
 mod dtr;
 mod etcd;
 pub(crate) mod extract;
+mod postgres;
 mod registry;
 pub(crate) mod report;
 pub(crate) mod sandbox;
+pub(crate) mod source;
+mod sqlite;
 pub(crate) mod swarm;
 mod tls;
 mod ucp;
@@ -22,16 +30,19 @@ mod ucp_restore;
 mod unix_http;
 pub(crate) mod work_dir;
 
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, SecretProvider, escaped_path};
-use veritar_verify::document::{Overall, Restored};
-use veritar_verify::{Archive, Digests, Outcome, ReadOptions, Verdict};
+use veritar_core::{Finding, Location, SecretProvider, base_name_str, escaped_path};
+use veritar_verify::document::{Overall, Prerequisite, Restored, RestoredTable};
+use veritar_verify::{Archive, Digests, Outcome, PathFilter, ReadOptions, Verdict};
 
+use crate::assessment::PartKind;
 use extract::{ExtractError, Extracted, Select, decode_archive, extract_archive};
 use work_dir::WorkDir;
 
@@ -46,6 +57,10 @@ pub struct RehearsalOptions {
     pub with_ucp: bool,
     /// The options for reading the archives.
     pub read: ReadOptions,
+    /// The members that are restored if they are dumps or databases.
+    pub checked_content: PathFilter,
+    /// The recovery time after which the restore of a dump is stopped.
+    pub max_duration: Option<Duration>,
     /// Cancels the rehearsal when it is set.
     pub stop: Arc<AtomicBool>,
 }
@@ -76,14 +91,22 @@ pub struct Rehearsal {
     pub steps: Vec<TimedStep>,
     /// The expected and the restored number of objects of each kind.
     pub restored: Vec<Restored>,
+    /// The tables of the restored dumps.
+    pub tables: Vec<RestoredTable>,
+    /// The things that a restore of the dumps needs.
+    pub prerequisites: BTreeSet<Prerequisite>,
+    /// The parts of a real restore that were not tried, if they depend on the content of the archive.
+    pub left_out: Vec<String>,
     /// Findings about the archive and its restore.
     pub findings: Vec<Finding>,
+    /// Whether the restore was stopped at the time limit.
+    pub was_stopped: bool,
     /// The input or output error that ended the rehearsal, if any.
     pub error: Option<String>,
 }
 
 /// The reason why a rehearsal ended early.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Failure {
     /// The rehearsal reports a finding with this code and message.
     Finding(&'static Code, String),
@@ -96,7 +119,7 @@ impl From<ExtractError> for Failure {
         let message = error.to_string();
         match error {
             ExtractError::Unsafe { .. } => Self::Finding(&code::REHEARSE_UNSAFE_MEMBER, message),
-            ExtractError::Limit(_) => not_possible(message),
+            ExtractError::Limit(_) | ExtractError::NoSpace(_) => not_possible(message),
             ExtractError::Write { .. } | ExtractError::Cancelled | ExtractError::Incomplete | ExtractError::Read(_) => {
                 Self::InputOutput(message)
             }
@@ -130,8 +153,12 @@ impl Rehearsal {
     }
 
     /// Describes what a rehearsal of this product does not test. Returns `None` if nothing was restored.
-    pub fn not_tried(&self) -> Option<&'static str> {
+    pub fn not_tried(&self) -> Option<Cow<'static, str>> {
+        if self.restored.is_empty() {
+            return None;
+        }
         let not_tried = match self.product.as_str() {
+            _ if !self.left_out.is_empty() => return Some(self.left_out.join("; ").into()),
             "swarm" => "running the containers of the services, and rejoining other nodes",
             "ucp" if self.restored.iter().any(|kind| kind.what == ucp_restore::CONTAINER) => "a login to UCP",
             "ucp" => "UCP itself, with its users",
@@ -139,7 +166,7 @@ impl Rehearsal {
             "etcd" => "the programs that use this database",
             _ => "the settings of the registry, and its users",
         };
-        (!self.restored.is_empty()).then_some(not_tried)
+        Some(not_tried.into())
     }
 
     /// Adds a finding about the whole archive.
@@ -147,9 +174,51 @@ impl Rehearsal {
         self.findings.push(Finding::new(code, Location::whole(), message));
     }
 
+    /// Names the `member` in the findings from the index `first` on, except in those that already name one.
+    fn attribute_findings(&mut self, first: usize, member: Option<&str>) {
+        let Some(member) = member else { return };
+        for finding in self.findings.iter_mut().skip(first).filter(|finding| finding.location.entry.is_none()) {
+            finding.message = format!("{member}: {}", finding.message);
+            finding.location = Location::whole().of_entry(member.as_bytes());
+        }
+    }
+
+    /// Adds to the numbers of expected and restored items of one kind.
+    fn count(&mut self, what: &'static str, expected: u64, restored: u64) {
+        match self.restored.iter_mut().find(|kind| kind.what == what) {
+            Some(kind) => {
+                kind.expected = kind.expected.saturating_add(expected);
+                kind.restored = kind.restored.saturating_add(restored);
+            }
+            None => self.restored.push(Restored { what: what.into(), expected, restored }),
+        }
+    }
+
+    /// Adds a program to those that restored the archive.
+    fn add_engine(&mut self, name: &str) {
+        match &mut self.engine {
+            Some(names) if names.split(", ").any(|known| known == name) => {}
+            Some(names) => *names = format!("{names}, {name}"),
+            None => self.engine = Some(name.to_owned()),
+        }
+    }
+
+    /// Adds up the steps with the same name, which an archive with several dumps has.
+    fn merge_steps(&mut self) {
+        for step in std::mem::take(&mut self.steps) {
+            match self.steps.iter_mut().find(|known| known.name == step.name) {
+                Some(known) => known.duration += step.duration,
+                None => self.steps.push(step),
+            }
+        }
+    }
+
     fn fail(&mut self, failure: Failure) {
         match failure {
-            Failure::Finding(code, message) => self.add(code, message),
+            Failure::Finding(code, message) => {
+                self.was_stopped = *code == code::REHEARSE_TOO_SLOW;
+                self.add(code, message);
+            }
             Failure::InputOutput(message) => self.error = Some(message),
         }
     }
@@ -185,8 +254,21 @@ pub struct VerifiedArchive<'a> {
 impl VerifiedArchive<'_> {
     /// Returns the product of the first rule set that applied, or `unknown`.
     pub fn product(&self) -> &str {
-        self.outcome.rules.first().map_or("unknown", |rules| &rules.product)
+        let rules = self.outcome.rules.first().filter(|_| !content::is_of_unknown_product(self.outcome));
+        rules.map_or("unknown", |rules| &rules.product)
     }
+
+    /// Whether the restore needs the sandbox that only root can create.
+    pub fn needs_root(&self) -> bool {
+        self.outcome.verdict == Verdict::Pass && matches!(self.product(), "swarm" | "ucp" | "etcd" | "registry" | "dtr")
+    }
+}
+
+/// Whether a file is named like a backup of Swarm, UCP or DTR. If no rules recognise such an archive, it has the wrong
+/// content, and must not pass as a backup of ordinary files.
+pub fn is_named_like_cluster_backup(path: &str) -> bool {
+    // Ordinary backups are often called `images`.
+    PartKind::of_file_name(base_name_str(path)).is_some_and(|part| part != PartKind::Images)
 }
 
 /// Rehearses the restore of an archive. For the images of DTR, `metadata` must be the backup of the DTR metadata.
@@ -215,10 +297,7 @@ pub fn rehearse(
         "etcd" => etcd::rehearse(archive, &mut context, &mut rehearsal),
         "registry" => registry::rehearse(archive, metadata, &mut context, &mut rehearsal),
         "dtr" => Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES.to_owned())),
-        _ => Err(Failure::Finding(
-            &code::REHEARSE_UNSUPPORTED,
-            format!("backups of the product {product} cannot be restored here"),
-        )),
+        _ => content::rehearse(archive, &mut context, &mut rehearsal),
     };
     if let Err(failure) = restored {
         rehearsal.fail(failure);
@@ -303,6 +382,15 @@ fn not_possible(message: impl Into<String>) -> Failure {
     Failure::Finding(&code::REHEARSE_NOT_POSSIBLE, message.into())
 }
 
+/// Joins the first `items` for a message, and says how many more there are.
+fn listed(items: &[String]) -> String {
+    const MAX_ITEMS: usize = 10;
+    match items.split_at_checked(MAX_ITEMS) {
+        Some((first, rest)) if !rest.is_empty() => format!("{}, and {} more", first.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
+}
+
 fn input_output(error: std::io::Error) -> Failure {
     Failure::InputOutput(format!("failed to use the work directory: {error}"))
 }
@@ -329,10 +417,12 @@ impl RehearsalOptions {
             );
             return Err(not_possible(message));
         }
-        WorkDir::create(&self.work_parent).map_err(|error| {
-            let parent = escaped_path(&self.work_parent);
-            Failure::InputOutput(format!("failed to create a directory in {parent}: {error}; set --work-dir"))
-        })
+        WorkDir::create(&self.work_parent).map_err(|error| self.no_work_dir(&error))
+    }
+
+    fn no_work_dir(&self, error: &std::io::Error) -> Failure {
+        let parent = escaped_path(&self.work_parent);
+        Failure::InputOutput(format!("failed to create a directory in {parent}: {error}; set --work-dir"))
     }
 }
 
@@ -372,7 +462,15 @@ mod tests {
         let mut read = ReadOptions::default();
         read.limits = read.limits.adjusted(|limits| limits.extracted_bytes = max_bytes as u64);
         let work_parent = directory.path().to_owned();
-        let options = RehearsalOptions { work_parent, dockerd: Vec::new(), with_ucp: true, read, stop: Arc::default() };
+        let options = RehearsalOptions {
+            work_parent,
+            dockerd: Vec::new(),
+            with_ucp: true,
+            read,
+            checked_content: PathFilter::default(),
+            max_duration: None,
+            stop: Arc::default(),
+        };
 
         let target = directory.path().join("copy.tar");
         RehearsalContext { options: &options, secrets: &mut secrets }.copy_tar(archive, &target)?;

@@ -8,9 +8,12 @@ use std::time::Duration;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message};
 use veritar_report::{TextWriter, styled_verdict, write_json_pretty};
-use veritar_verify::document::{Overall, RehearsalReport, RehearsedArchive, Step};
+use veritar_verify::document::{Overall, RehearsalReport, RehearsedArchive, RestoredTable, Step};
 
 use super::Rehearsal;
+
+/// The number of tables that the text report lists.
+const MAX_SHOWN_TABLES: usize = 50;
 
 /// A run of `veritar rehearse`.
 #[derive(Debug)]
@@ -52,6 +55,11 @@ impl RehearsalRun {
             && self.rehearsals.iter().all(|rehearsal| rehearsal.error.is_none())
     }
 
+    /// Returns whether a restore was stopped at the time limit.
+    fn was_stopped(&self) -> bool {
+        self.rehearsals.iter().any(|rehearsal| rehearsal.was_stopped)
+    }
+
     /// Writes the run as text with colour codes, which the caller strips if the output is not a terminal.
     ///
     /// # Errors
@@ -60,6 +68,9 @@ impl RehearsalRun {
         let verdict = self.verdict();
         let summary = match verdict {
             Overall::Pass => format!("restored in {}", seconds(self.recovery_time())),
+            Overall::Fail if self.is_only_slow() && self.was_stopped() => {
+                format!("stopped after {}, because the restore is too slow", seconds(self.recovery_time()))
+            }
             Overall::Fail if self.is_only_slow() => {
                 format!("restored in {}, which is too slow", seconds(self.recovery_time()))
             }
@@ -126,7 +137,9 @@ impl From<&Rehearsal> for RehearsedArchive {
             steps: steps.map(|step| Step { name: step.name.into(), seconds: rounded(step.duration) }).collect(),
             restored: rehearsal.restored.clone(),
             findings: rehearsal.findings.iter().map(Into::into).collect(),
-            not_tried: rehearsal.not_tried().map(Into::into),
+            not_tried: rehearsal.not_tried(),
+            tables: rehearsal.tables.clone(),
+            prerequisites: rehearsal.prerequisites.iter().cloned().collect(),
         }
     }
 }
@@ -157,13 +170,43 @@ fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Resul
         writeln!(out, "  {:>6} of {expected}: {state}", kind.restored)?;
     }
 
+    write_tables(out, &rehearsal.tables)?;
+    for finding in rehearsal.findings.iter().filter(|finding| *finding.code == code::REHEARSE_PREREQUISITE) {
+        out.prose("  ", &escaped_message(&finding.message))?;
+    }
+
     let steps: Vec<String> =
         rehearsal.steps.iter().map(|step| format!("{} {}", step.name, seconds(step.duration))).collect();
     if !steps.is_empty() {
         out.prose("  time: ", &steps.join(", "))?;
     }
     if let Some(data) = rehearsal.not_tried() {
-        out.prose("  not tried: ", data)?;
+        out.prose("  not tried: ", &escaped_message(&data))?;
+    }
+    Ok(())
+}
+
+/// Lists the rows of each table. If there are too many tables, those that lack rows come first.
+fn write_tables(out: &mut dyn TextWriter, tables: &[RestoredTable]) -> io::Result<()> {
+    if tables.is_empty() {
+        return Ok(());
+    }
+    let mut shown: Vec<&RestoredTable> = tables.iter().collect();
+    if shown.len() > MAX_SHOWN_TABLES {
+        shown.sort_by_key(|table| table.restored == Some(table.expected));
+        shown.truncate(MAX_SHOWN_TABLES);
+    }
+
+    writeln!(out, "  rows of each table:")?;
+    for table in &shown {
+        let restored = table.restored.map_or_else(|| "?".to_owned(), |rows| rows.to_string());
+        let places: Vec<&str> = [&table.database, &table.member].into_iter().flatten().map(String::as_str).collect();
+        let place = if places.is_empty() { String::new() } else { format!(" ({})", places.join(", ")) };
+        let name = escaped_message(&format!("{}{place}", table.table));
+        writeln!(out, "  {restored:>6} of {} in {name}", table.expected)?;
+    }
+    if tables.len() > shown.len() {
+        writeln!(out, "    and {}, which `--format json` lists", counted(tables.len() - shown.len(), "more table"))?;
     }
     Ok(())
 }

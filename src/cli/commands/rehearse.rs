@@ -1,5 +1,5 @@
-//! `veritar rehearse`: restores backups into temporary Docker engines, and reports whether everything was restored and
-//! how long that took.
+//! `veritar rehearse`: restores backups into temporary servers, and reports whether everything was restored and how
+//! long that took.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -12,13 +12,15 @@ use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
     PartKind, Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, history_error, in_series,
-    missing_for_sandbox, read_rehearsals, rehearse, rehearsed_with_images, time_in_name, without_rejected,
+    is_named_like_cluster_backup, missing_for_sandbox, open_directory, read_rehearsals, rehearse,
+    rehearsed_with_images, time_in_name, without_rejected,
 };
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_io::ArchivePath;
 use veritar_report::{TextOutput, TextWriter, empty_directory};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 use veritar_verify::document::Overall;
-use veritar_verify::{Archive, FoundArchives, Progress, Verdict};
+use veritar_verify::{Archive, FoundArchives, Outcome, Progress, Verdict, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
@@ -39,7 +41,9 @@ const SHOWN_RUNS: usize = 5;
 
 const EXAMPLES: &str = "\
 Examples:
-  # As root, restore the newest backups in a directory into temporary servers
+  # Restore a PostgreSQL dump into a temporary server, and count its rows
+  veritar rehearse shop.sql.gz
+  # Restore the newest backup of each series in a directory
   veritar rehearse /backups --passphrase-file pw
   # Fail if the restore is too slow, and record the result for audits
   veritar rehearse /backups --max-duration 15m --history rehearsals.jsonl";
@@ -75,6 +79,7 @@ pub(crate) struct RehearseArgs {
     /// Fail if the restore takes longer than this
     ///
     /// Give a duration such as 90s, 15m or 2h. A number without a unit means days. A slower restore gives exit code 1.
+    /// The restore of a PostgreSQL dump is stopped at the limit.
     #[arg(long, value_name = "DURATION", value_parser = values::duration)]
     max_duration: Option<Duration>,
     /// Append the result to this file
@@ -119,39 +124,30 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let work_parent = args.work_dir.clone().unwrap_or_else(default_work_dir);
 
     let started = Timestamp::now();
-    let missing_requirements = missing_for_sandbox(&[]);
-    let mut signal = None;
-    let mut rehearsals = if missing_requirements.is_empty() {
-        clean_up(&work_parent)?;
-        let batch = Batch {
-            exclusions: Arc::default(),
-            archives,
-            records: GivenRecords::default(),
-            checksums: Arc::default(),
-            inside: Vec::new(),
-            options: verifying,
-            secrets: SharedSecrets::new(secrets),
-        };
-        // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
-        let verified = verify_all(args, &batch);
-        let signals = Signals::register()?;
-        let read = batch.options.read.clone();
-        let stop = Arc::clone(&signals.stop);
-        let options =
-            RehearsalOptions { work_parent, dockerd: args.dockerd.clone(), with_ucp: args.with_ucp, read, stop };
-        let rehearsals = rehearse_all(verified, &batch, &options);
-        signal = signals.received();
-        rehearsals
-    } else {
-        // Without a sandbox, nothing can be restored, so the archives are not even read.
-        let not_possible = |path: &ArchivePath| {
-            let mut rehearsal = Rehearsal::new(&path.name(), "not read");
-            rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing_requirements.join("; "));
-            rehearsal
-        };
-        archives.iter().map(not_possible).collect()
+    clean_up(&work_parent)?;
+    let mut batch = Batch {
+        exclusions: Arc::default(),
+        archives,
+        records: GivenRecords::default(),
+        checksums: Arc::default(),
+        inside: Vec::new(),
+        options: verifying,
+        secrets: SharedSecrets::new(secrets),
     };
-    if let Some(signal) = signal {
+    // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
+    let verified = verify_all(args, &mut batch);
+    let signals = Signals::register()?;
+    let options = RehearsalOptions {
+        work_parent,
+        dockerd: args.dockerd.clone(),
+        with_ucp: args.with_ucp,
+        read: batch.options.read.clone(),
+        checked_content: batch.options.judged_content.clone(),
+        max_duration: args.max_duration,
+        stop: Arc::clone(&signals.stop),
+    };
+    let mut rehearsals = rehearse_all(batch.archives.iter().zip(verified).collect(), &batch, &options);
+    if let Some(signal) = signals.received() {
         output::print_error("cancelled; the restored data was deleted");
         return Ok(Exit::Signal(signal));
     }
@@ -277,14 +273,36 @@ fn clean_up(parent: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-fn verify_all<'a>(args: &RehearseArgs, batch: &'a Batch) -> Vec<(&'a ArchivePath, Verified)> {
-    let threads = batch.options.read.threads;
-    let verify = |path: &'a ArchivePath| {
+/// Verifies the archives of the batch, and returns the results in the same order.
+fn verify_all(args: &RehearseArgs, batch: &mut Batch) -> Vec<Verified> {
+    let as_typed = batch.options.clone();
+    let for_any_files = accepting_unknown_products(&as_typed);
+    let mut verified = Vec::new();
+    for path in batch.archives.clone() {
+        batch.options = if is_named_like_cluster_backup(&path.name()) { &as_typed } else { &for_any_files }.clone();
         let progress = Arc::new(Progress::of_bytes(path.bytes()));
         let _bar = Bar::start(args.reading.effort.shows_progress(), &path.name(), &BatchProgress::of(&progress));
-        (path, batch.verify_one(path, threads, &progress))
-    };
-    batch.archives.iter().map(verify).collect()
+        verified.push(batch.verify_one(&path, as_typed.read.threads, &progress));
+    }
+    verified
+}
+
+/// Returns the options that `--allow-unknown` would give. Ordinary files can be restored without any rules for them.
+fn accepting_unknown_products(options: &VerifyOptions) -> VerifyOptions {
+    let mut options = options.clone();
+    if options.selection == RuleSelection::Auto {
+        options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
+        options.selection = RuleSelection::AutoOrLast;
+    }
+    options
+}
+
+/// Opens an archive again, or a directory that is a dump.
+fn open(path: &ArchivePath) -> Archive {
+    match path.file() {
+        Some(directory) if path.is_directory() => open_directory(directory),
+        _ => Archive::of(path),
+    }
 }
 
 /// Restores the archives in the order that the product manuals prescribe: Swarm, UCP, DTR, images.
@@ -300,12 +318,13 @@ fn rehearse_all(
         (part.is_none(), part)
     });
 
-    let openers: Vec<_> = verified.iter().map(|(path, _)| move || Archive::of(path)).collect();
+    let openers: Vec<_> = verified.iter().map(|(path, _)| move || open(path)).collect();
     let archives: Vec<Result<VerifiedArchive<'_>, Box<Rehearsal>>> =
         verified.iter().zip(&openers).map(|((path, verified), open)| verified_archive(path, verified, open)).collect();
     let passed: Vec<VerifiedArchive<'_>> =
         archives.iter().flatten().filter(|archive| archive.outcome.verdict == Verdict::Pass).copied().collect();
 
+    let missing_for_root_sandbox = missing_for_sandbox(&[]);
     let mut rehearsals = Vec::new();
     // Rehearsing an archive of images also restores the DTR metadata that belongs to it. That combined result replaces
     // the result of rehearsing the metadata alone.
@@ -315,6 +334,11 @@ fn rehearse_all(
             break;
         }
         let rehearsal = match archive {
+            Ok(archive) if archive.needs_root() && !missing_for_root_sandbox.is_empty() => {
+                let mut rehearsal = Rehearsal::new(&archive.outcome.source, "not read");
+                rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing_for_root_sandbox.join("; "));
+                rehearsal
+            }
             Ok(archive) => {
                 let metadata = metadata_for(&archive, &passed);
                 let rehearsal = rehearse(archive, metadata, options, &mut &batch.secrets);
@@ -364,12 +388,13 @@ fn verified_archive<'a>(
 ) -> Result<VerifiedArchive<'a>, Box<Rehearsal>> {
     let name = path.name();
     let error = match &verified.outcomes {
-        Ok(_) if path.is_directory() => {
+        Ok(outcomes) if path.is_directory() && !(outcomes.iter().all(is_postgres_dump) && path.file().is_some()) => {
+            let message = match outcomes.iter().all(is_postgres_dump) {
+                true => "a dump in the directory format can only be restored from a disk; download it first",
+                false => "this is the data directory of a program; rehearse a backup of it instead",
+            };
             let mut rehearsal = Rehearsal::new(&name, "folder");
-            rehearsal.add(
-                &code::REHEARSE_UNSUPPORTED,
-                "this is the data directory of a program; rehearse a backup of it instead",
-            );
+            rehearsal.add(&code::REHEARSE_UNSUPPORTED, message);
             return Err(Box::new(rehearsal));
         }
         Ok(outcomes) => match outcomes.last() {
@@ -381,10 +406,16 @@ fn verified_archive<'a>(
     Err(Box::new(Rehearsal { error: Some(error), ..Rehearsal::new(&name, "not read") }))
 }
 
-/// Adds a finding to the last rehearsal if the whole restore took longer than `limit`.
+fn is_postgres_dump(outcome: &Outcome) -> bool {
+    outcome.rules.first().is_some_and(|rules| rules.id == "postgres-dump")
+}
+
+/// Adds a finding to the last rehearsal if the whole restore took longer than `limit`. A rehearsal that was stopped at
+/// the limit already has such a finding.
 fn check_duration(run: &mut RehearsalRun, limit: Option<Duration>) {
     let time = run.recovery_time();
     if let Some(limit) = limit.filter(|limit| time > *limit)
+        && !run.rehearsals.iter().any(|rehearsal| rehearsal.was_stopped)
         && let Some(last) = run.rehearsals.last_mut()
     {
         let (time, limit) = (time.as_secs_f64(), limit.as_secs_f64());

@@ -1,7 +1,11 @@
 //! Restores backups into throw-away engines.
 
+mod containment;
+mod dumps;
 mod extract;
+mod files;
 mod guards;
+mod healthy_dumps;
 mod others;
 mod swarm;
 
@@ -11,10 +15,11 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
+use crate::probe::postgres::all_versions;
 use crate::support::engine::Engine;
 use crate::support::launch::text;
 use crate::support::launch::veritar;
-use crate::support::program;
+use crate::support::{program, report_missing_program};
 
 /// Whether rehearsals with these programs are possible here. Otherwise prints that `test` is skipped.
 fn is_possible(test: &str, programs: &[&str]) -> bool {
@@ -26,6 +31,84 @@ fn is_possible(test: &str, programs: &[&str]) -> bool {
         println!("skipped {test}: namespaces cannot be created here");
     }
     namespaces.status.success()
+}
+
+/// Whether the sandbox for dumps and databases works here. Otherwise prints that `test` is skipped.
+fn has_user_namespaces(test: &str) -> bool {
+    if !["unshare", "setpriv", "mount"].iter().all(|name| program(test, name)) {
+        return false;
+    }
+    let arguments = ["--user", "--map-root-user", "--mount", "--net", "mount", "-n", "-t", "tmpfs", "test", "/tmp"];
+    let is_allowed = Command::new("unshare").args(arguments).output().unwrap().status.success();
+    if !is_allowed {
+        println!("skipped {test}: user namespaces cannot be created here");
+    }
+    is_allowed
+}
+
+/// Whether PostgreSQL dumps can be rehearsed here. Otherwise prints that `test` is skipped.
+fn can_restore_dumps(test: &str) -> bool {
+    if all_versions().is_empty() {
+        report_missing_program(test, "initdb");
+        return false;
+    }
+    has_user_namespaces(test)
+}
+
+/// Returns `statements` between the first and last lines that `pg_dump` writes.
+fn as_dump(statements: &str) -> String {
+    format!("--\n-- PostgreSQL database dump\n--\n\n{statements}\n\n--\n-- PostgreSQL database dump complete\n--\n\n")
+}
+
+/// The JSON report on one archive.
+struct Report {
+    exit_code: i32,
+    archive: Value,
+    /// Everything that veritar has printed.
+    text: String,
+}
+
+impl Report {
+    fn of(output: &Output) -> Self {
+        let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(output)));
+        Self { exit_code: output.status.code().unwrap(), archive: report["archives"][0].clone(), text: text(output) }
+    }
+
+    fn list(&self, name: &str) -> impl Iterator<Item = &Value> {
+        self.archive[name].as_array().into_iter().flatten()
+    }
+
+    /// The codes of the findings with this severity, without repetitions.
+    fn codes(&self, severity: &str) -> Vec<&str> {
+        let findings = self.list("findings").filter(|finding| finding["severity"] == severity);
+        let mut codes: Vec<&str> = findings.map(|finding| finding["code"].as_str().unwrap()).collect();
+        codes.dedup();
+        codes
+    }
+
+    #[track_caller]
+    fn assert(&self, exit_code: i32, errors: &[&str]) {
+        assert_eq!((self.exit_code, self.codes("error").as_slice()), (exit_code, errors), "{}", self.text);
+    }
+
+    /// The expected and restored numbers of items of one kind.
+    fn restored(&self, what: &str) -> (u64, u64) {
+        let kind = self.list("restored").find(|kind| kind["what"] == what);
+        let kind = kind.unwrap_or_else(|| panic!("no {what} in {}", self.text));
+        (kind["expected"].as_u64().unwrap(), kind["restored"].as_u64().unwrap())
+    }
+
+    /// The expected and restored rows of a table.
+    fn rows(&self, name: &str) -> (u64, Option<u64>) {
+        let table = self.list("tables").find(|table| table["table"] == name);
+        let table = table.unwrap_or_else(|| panic!("no {name} in {}", self.text));
+        (table["expected"].as_u64().unwrap(), table["restored"].as_u64())
+    }
+
+    fn prerequisites(&self, kind: &str) -> Vec<&str> {
+        let of_kind = self.list("prerequisites").filter(|prerequisite| prerequisite["kind"] == kind);
+        of_kind.map(|prerequisite| prerequisite["name"].as_str().unwrap()).collect()
+    }
 }
 
 /// Whether programs run in an image without libraries. Otherwise prints that `test` is skipped.
@@ -65,6 +148,17 @@ impl Rehearsals {
         let output = self.command(archive, options).output().unwrap();
         assert_eq!(self.leftovers(), (0, 0), "{}", text(&output));
         output
+    }
+
+    /// Like [`Self::run`], but returns the JSON report.
+    fn report(&self, archive: impl AsRef<Path>, options: &[&str]) -> Report {
+        Report::of(&self.run(archive, &[&["--format", "json"], options].concat()))
+    }
+
+    /// Writes a file, and returns its path.
+    fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
+        std::fs::write(self.path(name), content).unwrap();
+        self.path(name)
     }
 
     /// Makes a folder for an image, with statically linked `programs` and commands of busybox.

@@ -1,0 +1,165 @@
+//! Decides whether an error of the server is harmless, is caused by this machine, or is a fault of the dump.
+//!
+//! The appendix "PostgreSQL Error Codes" of PostgreSQL's manual lists the SQLSTATEs. The first two characters of one
+//! are its class.
+
+use std::sync::Arc;
+
+use veritar_probe::{DumpOutline, DumpVersions, SqlStatement};
+
+use super::installation::{Installation, major_version};
+use super::masking::masked_message;
+use super::prerequisites::shown;
+
+const UNDEFINED_TABLE: &str = "42P01";
+const UNDEFINED_OBJECT: &str = "42704";
+const UNDEFINED_DATABASE: &str = "3D000";
+/// The errors about a missing table, function, schema, database or other object.
+const UNDEFINED: [&str; 5] = [UNDEFINED_TABLE, "42883", "3F000", UNDEFINED_DATABASE, UNDEFINED_OBJECT];
+
+/// The statements that need something from the machine, and what to do if they fail.
+const DEPENDENT_STATEMENTS: [(&str, &str); 8] = [
+    ("create extension", "install the extension for this version of PostgreSQL"),
+    ("create database", "install the locale of the original database, for example with `locale-gen`"),
+    ("create collation", "install the locale of the collation, for example with `locale-gen`"),
+    ("create tablespace", "the sandbox cannot provide its directory, so dump with `--no-tablespaces`"),
+    ("create subscription", "the sandbox has no network, so dump with `--no-subscriptions`"),
+    ("security label", "the temporary server has no label provider, so dump with `--no-security-labels`"),
+    ("alter database", "the setting or database is not available in the temporary server"),
+    ("alter role", "the setting or role is not available in the temporary server"),
+];
+
+/// An error in the server's log.
+pub(super) struct ServerError {
+    /// Whether the error has ended the session.
+    pub(super) is_fatal: bool,
+    pub(super) sqlstate: String,
+    /// The message, which may quote rows.
+    pub(super) message: Vec<u8>,
+    pub(super) statement: SqlStatement,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ErrorKind {
+    /// Every restore into a new server reports this error, and nothing is lost.
+    Harmless,
+    DiskFull,
+    /// This machine may be the cause. The text says why, or what to do.
+    Obstacle(&'static str),
+    /// The dump cannot be restored completely.
+    Failure,
+}
+
+pub(super) struct Classifier {
+    outline: Arc<DumpOutline>,
+    superuser: Vec<u8>,
+    /// Whether the server has another major version than the original one.
+    is_other_version: bool,
+    /// Whether the server is older than the `pg_dump` that wrote the dump.
+    is_older_than_dump: bool,
+    creates_tables: bool,
+}
+
+impl Classifier {
+    pub(super) fn new(
+        outline: Arc<DumpOutline>,
+        installation: &Installation,
+        versions: &DumpVersions,
+        superuser: &[u8],
+    ) -> Self {
+        let mut tables = outline.databases.values().flat_map(|database| database.tables.values());
+        Self {
+            creates_tables: tables.any(|table| table.is_created),
+            superuser: superuser.to_vec(),
+            is_other_version: major_version(&versions.server).is_some_and(|major| major != installation.major),
+            is_older_than_dump: major_version(&versions.program).is_some_and(|major| major > installation.major),
+            outline: Arc::clone(&outline),
+        }
+    }
+
+    pub(super) fn classify(&self, error: &ServerError) -> ErrorKind {
+        if error.sqlstate == "53100" {
+            ErrorKind::DiskFull
+        } else if !error.is_fatal && self.is_harmless(error) {
+            ErrorKind::Harmless
+        } else if let Some(advice) = machine_fault(error).or_else(|| self.missing_context(error)) {
+            ErrorKind::Obstacle(advice)
+        } else {
+            ErrorKind::Failure
+        }
+    }
+
+    fn is_harmless(&self, error: &ServerError) -> bool {
+        let statement = &error.statement;
+        let is_about_superuser = |keywords| statement.is_about(keywords, &self.superuser);
+        match error.sqlstate.as_str() {
+            // `--clean` drops objects that a new server does not have.
+            sqlstate if UNDEFINED.contains(&sqlstate) && self.outline.is_initial_drop(statement) => true,
+            // A new server already has its first superuser, two databases, and the schema `public`.
+            "42710" => is_about_superuser("create role"),
+            "2BP01" => is_about_superuser("drop role") || is_about_superuser("drop role if exists"),
+            "42P04" => [&b"postgres"[..], b"template1"].iter().any(|name| statement.is_about("create database", name)),
+            "42P06" => statement.is_about("create schema", b"public"),
+            // Since version 17, `pg_dump` switches off this timeout, which older servers do not have.
+            UNDEFINED_OBJECT => self.is_older_than_dump && statement.starts_with("set transaction_timeout"),
+            _ => false,
+        }
+    }
+
+    /// Explains an error that a restore into the original server might not have.
+    fn missing_context(&self, error: &ServerError) -> Option<&'static str> {
+        let sqlstate = error.sqlstate.as_str();
+        let loads_rows = ["copy", "insert", "refresh"].iter().any(|keyword| error.statement.starts_with(keyword));
+        let may_depend_on_version = (sqlstate.starts_with("42") || sqlstate == "22023") && !loads_rows;
+        if sqlstate == UNDEFINED_TABLE && !self.creates_tables {
+            Some("the dump creates no tables, as with `--data-only`, so rehearse a dump that has the definitions too")
+        } else if may_depend_on_version && (self.is_other_version || self.is_older_than_dump) {
+            Some("the version of the server may be the cause, so install the version that wrote the dump")
+        } else {
+            None
+        }
+    }
+
+    /// Describes an error without any data from rows.
+    pub(super) fn describe(&self, error: &ServerError) -> String {
+        let message = masked_message(&error.sqlstate, &error.message, &self.outline);
+        let summary = shown(&error.statement.summary(&self.outline), self.outline.encoding.as_deref());
+        let subject = if summary.is_empty() { "a statement".to_owned() } else { format!("`{summary}`") };
+        format!("{subject} failed: {message} (SQLSTATE {})", error.sqlstate)
+    }
+}
+
+/// Explains an error that depends on what is installed on this machine, or on the sandbox.
+fn machine_fault(error: &ServerError) -> Option<&'static str> {
+    let says = |text: &str| memchr::memmem::find(&error.message, text.as_bytes()).is_some();
+    let (sqlstate, class) = (error.sqlstate.as_str(), error.sqlstate.get(..2).unwrap_or_default());
+    if matches!(class, "53" | "57") || sqlstate == "54001" {
+        return Some("the temporary server ran out of resources or was interrupted, so check the free memory");
+    }
+    if let Some((_, advice)) = DEPENDENT_STATEMENTS.iter().find(|(keywords, _)| error.statement.starts_with(keywords)) {
+        return Some(advice);
+    }
+
+    let uses_file_or_program =
+        error.statement.starts_with("copy") && (says("could not open file") || says("program \""));
+    let depends_on_sort_order =
+        says("violates partition constraint") || says("empty range bound") || says("would overlap");
+    Some(match (class, sqlstate) {
+        ("08" | "HV", _) => "the statement needs another server, but the sandbox has no network",
+        ("58" | "F0", _) => "the statement needs a file or library that is not part of the PostgreSQL installation",
+        ("38" | "42", _) if uses_file_or_program => "the statement needs a file or program outside of the sandbox",
+        ("0A", _) => "this build of PostgreSQL may lack a feature, so install the one that wrote the dump",
+        (_, UNDEFINED_OBJECT) if error.message.starts_with(b"collation ") => {
+            "install the locale of the collation, for example with `locale-gen`"
+        }
+        (_, UNDEFINED_OBJECT) if error.message.starts_with(b"role ") => {
+            "the role is not created by the dump, so rehearse the output of `pg_dumpall`"
+        }
+        (_, UNDEFINED_DATABASE) => "the dump expects a database that it does not create, so dump with `--create`",
+        ("23" | "42", _) if depends_on_sort_order => {
+            "the locale of the server may be the cause, so dump with `--create` and install the original locale"
+        }
+        _ if error.is_fatal || class == "XX" => "the cause is unknown, so restore the dump on a test server",
+        _ => return None,
+    })
+}
