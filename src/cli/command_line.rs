@@ -113,13 +113,14 @@ pub(super) enum Command {
     ///
     /// Unlike `veritar backup`, which has the same --keep options, this command makes no new backup.
     Prune(prune::PruneArgs),
-    /// Test a restore in temporary Docker engines on this machine
+    /// Test a restore in temporary servers on this machine
     ///
-    /// veritar restores the backups and compares the result with the archives. Afterwards, it removes the engines and
-    /// the restored data. This command must run as root.
+    /// veritar restores the backups and compares the result with the archives. Afterwards, it removes the servers and
+    /// the restored data. It loads PostgreSQL dumps into the installed PostgreSQL, extracts ordinary files, and checks
+    /// SQLite databases. Only backups of Docker clusters, registries and etcd need root.
     ///
-    /// The engines have no network. By default, they cannot start containers, so the restored services do not run. With
-    /// --with-ucp, veritar does start containers, because it runs UCP's own restore.
+    /// The servers have no network. By default, Docker engines cannot start containers, so the restored services do not
+    /// run. With --with-ucp, veritar does start containers, because it runs UCP's own restore.
     Rehearse(Box<rehearse::RehearseArgs>),
     /// Restore a cluster on this machine, step by step
     ///

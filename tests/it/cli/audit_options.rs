@@ -150,7 +150,8 @@ fn other_backups_are_referred_to_verify() {
 
 #[test]
 fn a_rehearsal_is_reported_on_one_line() {
-    // A dump cannot be rehearsed, so no server is started.
+    // The metadata of DTR cannot be rehearsed alone, so no server is started.
+    let archive = at("good/dtr-2.9.4-metadata.tar");
     let directory = scratch();
     let work = directory.path().to_str().unwrap();
     let file = directory.path().join("report.jsonl");
@@ -159,7 +160,7 @@ fn a_rehearsal_is_reported_on_one_line() {
     // The second run has to replace the report of the first.
     for _ in 0..2 {
         let (exit, line, errors) =
-            run(&["rehearse", &at("good/shop.sql.gz"), "--work-dir", work, "--format", "jsonl", "--report", &report]);
+            run(&["rehearse", &archive, "--work-dir", work, "--format", "jsonl", "--report", &report]);
         assert_eq!(exit, 3, "{errors}");
         assert_eq!(line.lines().count(), 1);
         assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["verdict"], "inconclusive");

@@ -30,7 +30,7 @@ use crate::support::launch::{path_with_veritar, veritar, wrapper};
 use crate::support::{corpus, executable, program, root, scratch};
 
 /// What a command may need that this test does not have.
-const NEEDS: &[&str] = &["needs-root", "needs-docker", "needs-cluster", "needs-store"];
+const NEEDS: &[&str] = &["needs-root", "needs-docker", "needs-cluster", "needs-store", "needs-postgres"];
 
 /// Languages of data.
 const DATA: &[&str] = &["text", "toml", "yaml", "json", "rust", "python"];
