@@ -161,6 +161,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/status",
             "backup/swarm",
             "cli/commands/restore/plan.rs",
+            "audit/ordinary/json.rs",
             "audit/render/json.rs",
             "audit/results/mod.rs",
         ],
@@ -260,7 +261,7 @@ fn check_page(name: &str, page: &str) {
 /// The result of a run that reports `code` as an error.
 fn effect_of_error(code: &Code) -> &'static str {
     match (code.area(), code.on_error) {
-        ("audit", OnError::Fail) => "the cluster is not ready",
+        ("audit", OnError::Fail) => "the series or cluster is not ready",
         ("audit", OnError::Inconclusive) => "the audit is undecided",
         ("rehearse", OnError::Fail) => "the rehearsal fails",
         ("rehearse", OnError::Inconclusive) => "the rehearsal is inconclusive",

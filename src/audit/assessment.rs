@@ -16,6 +16,7 @@ use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 
 use crate::checks::check_cluster;
 use crate::clusters::Cluster;
+use crate::ordinary::{AllSeries, SeriesAudit, SeriesOptions};
 use crate::record::AuditedArchive as _;
 use crate::restore::PlannedRestoreStep;
 
@@ -112,6 +113,8 @@ pub struct AuditOptions {
     pub clusters: Vec<String>,
     /// The clusters to leave out, named in the same way as in `clusters`.
     pub ignored: Vec<String>,
+    /// The options for the series that belong to no cluster.
+    pub series: SeriesOptions,
 }
 
 impl AuditOptions {
@@ -134,14 +137,20 @@ impl AuditOptions {
             severities: SeverityOverrides::default(),
             clusters: Vec::new(),
             ignored: Vec::new(),
+            series: SeriesOptions::default(),
         }
+    }
+
+    /// Whether the user has said that the backups are those of a cluster.
+    pub(crate) fn requires_cluster(&self) -> bool {
+        !self.parts.is_empty() || !self.clusters.is_empty()
     }
 }
 
-/// The verdict on one or several sets.
+/// The verdict on one or several sets or series.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Readiness {
-    /// The cluster can be restored, as far as its backups can show.
+    /// The data can be restored, as far as its backups can show.
     Ready,
     /// The audit could not decide, for example because a passphrase is missing.
     Undecided,
@@ -174,12 +183,12 @@ impl Readiness {
 /// The result of an audit.
 #[derive(Debug)]
 pub struct Audit {
-    /// The worst verdict of all sets. It is undecided if there are no sets.
+    /// The worst verdict of all sets and counted series. It is undecided if there are none.
     pub verdict: Readiness,
     /// The newest backup set of each cluster.
     pub sets: Vec<BackupSet>,
-    /// The record indexes of the archives that back up no part of a cluster. The audit ignores them.
-    pub unassigned: Vec<usize>,
+    /// The series of backups that belong to no cluster.
+    pub series: SeriesAudit,
     /// The record indexes of the archives whose part is unknown because they are damaged or encrypted. Each may be the
     /// backup of a missing part, so they keep the verdict from being ready.
     pub unidentified: Vec<usize>,
@@ -388,9 +397,11 @@ impl PartStatus {
     }
 }
 
-/// Audits the archives of one or several clusters.
+/// Audits the clusters and the other series of backups that `records` describe.
 pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
-    let (mut clusters, mut unassigned) = crate::clusters::clusters(records, options);
+    let all_series = AllSeries::new(records, options);
+    let (mut clusters, mut unassigned) = crate::clusters::clusters(records, options, all_series.not_clusters());
+    let series = all_series.audit(!clusters.is_empty());
 
     if !options.clusters.is_empty() {
         clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));
@@ -402,7 +413,12 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     let ended = left_out.into_iter().filter(|cluster| !is_ignored(cluster)).filter_map(|cluster| cluster.id).collect();
 
     let sets: Vec<BackupSet> = clusters.iter().map(|cluster| check_cluster(records, cluster, options)).collect();
-    let mut verdict = sets.iter().map(|set| set.verdict).max().unwrap_or(Readiness::Undecided);
+    let verdicts = sets.iter().map(|set| set.verdict).chain(series.counted().iter().map(|series| series.verdict));
+    let mut verdict = verdicts.max().unwrap_or(Readiness::Undecided);
+    // No other series can stand in for a cluster that the user has asked for.
+    if options.requires_cluster() && sets.is_empty() {
+        verdict = verdict.max(Readiness::Undecided);
+    }
 
     let mut unidentified = Vec::new();
     // Without `--parts`, the required parts are inferred from the backups. A damaged archive may be the only backup of,
@@ -424,5 +440,5 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
         Some(Unverified::Failed) => verdict = verdict.max(Readiness::Undecided),
         None => {}
     }
-    Audit { verdict, sets, unassigned, unidentified, unread: Vec::new(), ignored, ended, options: options.clone() }
+    Audit { verdict, sets, series, unidentified, unread: Vec::new(), ignored, ended, options: options.clone() }
 }

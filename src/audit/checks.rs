@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use veritar_backup::CLOCK_TOLERANCE;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration};
-use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
+use veritar_verify::document::{self, ArchiveRecord, Overall, Unverified};
 
 use crate::assessment::{AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness};
 use crate::clusters::Cluster;
@@ -281,20 +281,8 @@ impl<'a> SetChecks<'a> {
 
         for severity in [Severity::Error, Severity::Warning] {
             let findings = record.findings.iter().filter(|finding| finding.severity == severity);
-            for finding in findings.take(MAX_REPEATED) {
-                // A newer veritar may have codes that this one does not know.
-                let code = code::find(&finding.code).unwrap_or(&code::AUDIT_PART_DAMAGED);
-                // The rest of this message names the product, which the title already does.
-                let message = match finding.message.split_once("; ") {
-                    Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem,
-                    _ => &*finding.message,
-                };
-                let mut repeated = Finding::new(code, Location::whole(), format!("{title}: {name}: {message}"));
-                repeated.severity = severity;
-                repeated.why = Some(finding.why.to_string()).filter(|why| !why.is_empty());
-                repeated.fix = Some(finding.help.to_string()).filter(|help| !help.is_empty());
-                self.findings.push(repeated);
-            }
+            let subject = format!("{title}: {name}");
+            self.findings.extend(findings.take(MAX_REPEATED).map(|finding| repeated(finding, &subject)));
         }
     }
 
@@ -449,6 +437,22 @@ impl<'a> SetChecks<'a> {
             self.add(&code::AUDIT_OTHER_REPLICA, message);
         }
     }
+}
+
+/// Converts a finding about an archive into a finding of the audit, whose message begins with `subject`.
+pub(crate) fn repeated(finding: &document::Finding, subject: &str) -> Finding {
+    // A newer veritar may have codes that this one does not know.
+    let code = code::find(&finding.code).unwrap_or(&code::AUDIT_PART_DAMAGED);
+    // The rest of this message names the product, which the subject already does.
+    let message = match finding.message.split_once("; ") {
+        Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem,
+        _ => &*finding.message,
+    };
+    let mut repeated = Finding::new(code, Location::whole(), format!("{subject}: {message}"));
+    repeated.severity = finding.severity;
+    repeated.why = Some(finding.why.to_string()).filter(|why| !why.is_empty());
+    repeated.fix = Some(finding.help.to_string()).filter(|help| !help.is_empty());
+    repeated
 }
 
 /// Explains what is lost if a part has no backup.

@@ -68,9 +68,16 @@ fn is_cluster_named_in(names: &[String], id: Option<&str>, archives: &[usize], r
 ///
 /// A directory with the Swarm of one cluster and the UCP of another is treated as one set, so that the mix-up is
 /// reported.
-pub(crate) fn clusters(records: &[ArchiveRecord], options: &AuditOptions) -> (Vec<Cluster>, Vec<usize>) {
+///
+/// The archives in `not_clusters` back up no part, whatever their names suggest.
+pub(crate) fn clusters(
+    records: &[ArchiveRecord],
+    options: &AuditOptions,
+    not_clusters: &BTreeSet<usize>,
+) -> (Vec<Cluster>, Vec<usize>) {
+    let has_part = |index: &usize| records.get(*index).is_some_and(|record| record.part().is_some());
     let (with_part, mut unassigned): (Vec<usize>, Vec<usize>) =
-        (0..records.len()).partition(|index| records.get(*index).is_some_and(|record| record.part().is_some()));
+        (0..records.len()).partition(|index| has_part(index) && !not_clusters.contains(index));
     // Deleted and unverified archives are not reported as unassigned. The audit lists unverified ones separately.
     unassigned
         .retain(|index| records.get(*index).is_some_and(|record| !record.is_deleted && record.unverified.is_none()));
@@ -322,7 +329,7 @@ mod tests {
         let records = [record("swarm", "old-cluster", "node-1"), record("ucp", "new-cluster", "node-2")];
         let remaining_archives = |name: &str| -> Vec<Vec<usize>> {
             let options = AuditOptions { ignored: vec![name.into()], ..AuditOptions::at(Timestamp::UNIX_EPOCH) };
-            let (mut found, _) = clusters(&records, &options);
+            let (mut found, _) = clusters(&records, &options, &BTreeSet::new());
             found.retain(|cluster| !cluster.is_named_in(&options.ignored, &records));
             found.into_iter().map(|cluster| cluster.archives).collect()
         };

@@ -1,4 +1,4 @@
-//! Says whether a cluster can be restored from its backups, and rehearses the restore.
+//! Says whether backups can be restored, and rehearses the restore.
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
@@ -13,12 +13,14 @@
 //!
 //! [`audit()`] reads only records, so the archives can be verified in advance or on other machines. It sorts the
 //! records by cluster, selects the newest archive of each part, and returns an [`Audit`] with one [`BackupSet`] and one
-//! [`Readiness`] for each cluster.
+//! [`Readiness`] for each cluster. All other archives form [`Series`], such as the nightly dumps of one database, and
+//! each series gets a [`Readiness`] too.
 //!
 //! | module | main items | job |
 //! |---|---|---|
+//! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
 //! | `results` | [`Results`], [`Partition`] | Stores results, so that runs can resume and share an audit. |
-//! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set. |
+//! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set or a series. |
 //! | `rehearse` | [`rehearse()`] | Restores backups into isolated engines, and compares what comes back. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
@@ -44,6 +46,10 @@
 //!
 //! # Design
 //!
+//! - A series is only ready with evidence that its newest backup is intact, recent and of the usual size
+//!   (`ordinary/checks.rs`). It never stands in for a cluster that an option, a receipt or a file name announces.
+//! - Archives are verified in the same way for clusters and series, because nobody knows in advance what a directory
+//!   holds. An archive that lacks only rules is therefore inconclusive in its record, and the audit accepts it later.
 //! - Several runs can share an audit without talking to each other. A run writes a file to a shared directory before it
 //!   verifies an archive, and adds the result to that file afterwards. A file without a result tells the other runs
 //!   that the archive is being read, or that reading it crashed the run.
@@ -58,6 +64,7 @@ mod freshness;
 mod history;
 mod images;
 mod names;
+mod ordinary;
 mod packed;
 mod receipts;
 mod record;
@@ -73,6 +80,7 @@ mod series;
 pub use assessment::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
 pub use error::AuditError;
 pub use freshness::Freshness;
+pub use ordinary::{Series, SeriesAudit, SeriesOptions, SkippedFile};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use receipts::{add_receipts, in_series, read_receipts, without_rejected};
 pub use record::{AuditedArchive, StatedTime, date_in, time_in_name};

@@ -134,7 +134,9 @@ static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
                 # Unix time with an optional zone: 1631549510+0200
                 1[0-9]{9} (?: Z | [+-][01][0-9][0-5][0-9] )?
                 # Year, month and day with an optional time: 2026-12-21T03:15:00Z
-              | 20[0-9]{2} [/.-]? (?:0[1-9]|1[0-2]) [/.-]? (?:0[1-9]|[12][0-9]|3[01])
+                # `daily` before the date belongs to it, or the year would be taken for the number of a rotation.
+              | (?: \b (?:hour|dai|week|month|year) ly [.-]? )?
+                20[0-9]{2} [/.-]? (?:0[1-9]|1[0-2]) [/.-]? (?:0[1-9]|[12][0-9]|3[01])
                 (?: [T-]? [0-2][0-9] [:-]? [0-5][0-9] (?: [:-]? [0-5][0-9] )? Z? )?
                 # Year and month: 2026-12
               | 20[0-9]{2} [/.-] (?:0[1-9]|1[0-2])
@@ -248,6 +250,8 @@ mod tests {
             ("backup.tar.1", "backup.tar.22", true),
             ("shop.sql.gz.1", "shop.sql.gz.2", true),
             ("shop-daily-1.tar", "shop-daily-2.tar", true),
+            ("shop-daily-2026-11-30.tar", "shop-daily-2026-12-01.tar", true),
+            ("shop-weekly-20261129.tar", "shop-daily-20261201.tar", true),
             ("node1.tar", "node2.tar", false),
             ("node-1-2026-12-20.tar", "node-2-2026-12-21.tar", false),
             ("swarm-2026-12-20.tar", "ucp-2026-12-20.tar", false),

@@ -14,10 +14,11 @@ use std::ops::Range;
 
 use lz4_flex::block::{compress_prepend_size_with_dict, decompress_size_prepended_with_dict};
 use veritar_core::code::Severity;
-use veritar_verify::document::{ArchiveRecord, Finding, RegistryBlobs, Rule};
+use veritar_verify::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
 
 use crate::assessment::Audit;
 use crate::checks::MAX_REPEATED;
+use crate::ordinary::Series;
 
 /// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.
@@ -104,7 +105,8 @@ impl PackedRecords {
             .sets
             .iter()
             .flat_map(|set| set.parts.iter().chain(set.earlier.iter().flatten()).chain(&set.to_restore));
-        for index in parts.filter_map(|part| part.archive) {
+        let of_series = audit.series.listed.iter().flat_map(Series::selected);
+        for index in parts.filter_map(|part| part.archive).chain(of_series) {
             let summary = summaries.get_mut(index).ok_or(io::ErrorKind::NotFound)?;
             let whole = self.whole(index, summary)?;
             *summary = ArchiveRecord { blobs: summary.blobs.take(), ..whole };
@@ -124,11 +126,13 @@ impl PackedRecords {
 }
 
 /// Keeps the first [`MAX_REPEATED`] errors and as many warnings, because an audit copies those into its report. It also
-/// keeps the first error of every code, because the codes tell a damaged backup from a file that is no backup at all.
+/// keeps the first error and the first warning of every code, because the codes tell a damaged backup from an
+/// incremental one, or from a file that is no backup at all.
 fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
     let mut errors = 0;
     let mut warnings = 0;
     let mut error_codes = BTreeSet::new();
+    let mut warning_codes = BTreeSet::new();
     findings.retain(|finding| match finding.severity {
         Severity::Error => {
             errors += 1;
@@ -137,7 +141,8 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
         }
         Severity::Warning => {
             warnings += 1;
-            warnings <= MAX_REPEATED
+            let is_new_code = warning_codes.insert(finding.code.clone());
+            warnings <= MAX_REPEATED || is_new_code
         }
         Severity::Info => false,
     });
@@ -152,13 +157,21 @@ pub fn summarize(record: ArchiveRecord) -> ArchiveRecord {
     let without_texts = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
     let mut rules: Vec<Rule> = record.rules.into_iter().map(without_texts).collect();
     rules.shrink_to_fit();
+    // Compression ratios are only compared between archives that are compressed in the same way.
+    let only_compression = |mut layer: Layer| {
+        layer.details = layer.details.remove_entry("compression").into_iter().collect();
+        layer
+    };
+    let mut layers: Vec<Layer> = record.layers.into_iter().map(only_compression).collect();
+    layers.shrink_to_fit();
     ArchiveRecord {
         findings,
         rules,
         digests: BTreeMap::new(),
         compared: Vec::new(),
         content: None,
-        layers: Vec::new(),
+        layers,
+        databases: Vec::new(),
         secrets: None,
         relaxed: Vec::new(),
         coverage: Vec::new(),

@@ -165,12 +165,14 @@ pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
 
 /// Removes the archives that `veritar backup` rejected (`NAME.failed` or `NAME.failed.N`), unless the user named them.
 pub fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
-    let is_rejected = |path: &ArchivePath| {
-        let name = path.file_name().unwrap_or_default();
-        match name.rsplit_once('.') {
-            Some((stem, number)) if number.parse::<u32>().is_ok() => stem.ends_with(".failed"),
-            _ => name.ends_with(".failed"),
-        }
-    };
+    let is_rejected = |path: &ArchivePath| path.file_name().and_then(name_before_rejection).is_some();
     found.into_iter().filter(|path| named.contains(path) || !is_rejected(path)).collect()
+}
+
+/// Returns `NAME` for the name or path of a rejected archive, and `None` for any other file.
+pub(crate) fn name_before_rejection(name: &str) -> Option<&str> {
+    match name.rsplit_once('.') {
+        Some((stem, number)) if number.parse::<u32>().is_ok() => stem.strip_suffix(".failed"),
+        _ => name.strip_suffix(".failed"),
+    }
 }

@@ -34,6 +34,10 @@ pub trait AuditedArchive {
     /// archive might be a backup of any of the parts. A readable file that merely matches no rule set does not count.
     fn is_unidentified(&self) -> bool;
 
+    /// Returns whether the archive is inconclusive only because no rules match it, and would pass with
+    /// `--allow-unknown`.
+    fn lacks_only_rules(&self) -> bool;
+
     /// Returns the time of the backup from the first source that has one: the archive's content, its receipt, its file
     /// name or, for a Swarm, its newest member.
     fn stated_time(&self) -> Option<StatedTime>;
@@ -71,6 +75,12 @@ impl AuditedArchive for ArchiveRecord {
         is_unrecognised && is_unreadable && self.verdict != Overall::Pass
     }
 
+    fn lacks_only_rules(&self) -> bool {
+        let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
+        let has_no_other_error = errors.peek().is_some() && errors.all(|finding| finding.code == code::RULES_NONE.id);
+        self.verdict == Overall::Inconclusive && has_no_other_error && irregular_end(self).is_none()
+    }
+
     fn stated_time(&self) -> Option<StatedTime> {
         let exact = |time| StatedTime { earliest: time, latest: time, has_zone: true };
         if let Some(time) = self.made {
@@ -88,6 +98,13 @@ impl AuditedArchive for ArchiveRecord {
     fn taken(&self) -> Option<Timestamp> {
         self.stated_time().map(|time| time.earliest).or(self.modified)
     }
+}
+
+/// Returns the finding that an archive lacks its end marker or has data after it. That is only a warning until a rule
+/// set applies, but the archive may be truncated after a member.
+pub(crate) fn irregular_end(record: &ArchiveRecord) -> Option<&Finding> {
+    let codes = [code::TAR_END_MISSING.id, code::TAR_TRAILING.id, code::CPIO_TRAILING.id];
+    record.findings.iter().find(|finding| finding.severity > Severity::Info && codes.contains(&&*finding.code))
 }
 
 /// Returns the earliest time that the date in a file name can mean.

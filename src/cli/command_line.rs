@@ -38,14 +38,16 @@ pub(super) enum Command {
     ///
     /// A pass does not prove that a restore succeeds on a given machine.
     Verify(verify::Verify),
-    /// Check whether a cluster can be restored from its backups
+    /// Check that the newest backups can be restored, and show how
     ///
-    /// veritar verifies the archives in the given directories and groups them by cluster. A cluster has up to four
-    /// parts, each with its own backup: Swarm, UCP, DTR metadata and DTR images. veritar checks that the newest backups
-    /// of these parts fit together. For example, they must have been made at about the same time. veritar then prints
-    /// the steps to restore them.
+    /// veritar verifies the archives in the given directories, and groups them into series. A series is the archives
+    /// that one backup job writes over time. It is ready if its newest archive is intact, is recent, and is not much
+    /// smaller than usual. If it is not ready, veritar names the newest good archive. veritar then prints the steps to
+    /// restore the files and databases.
     ///
-    /// For backups that are not of a Docker cluster, use `veritar verify`.
+    /// The backups of a Docker cluster are checked together. A cluster has up to four parts, each with its own backup:
+    /// Swarm, UCP, DTR metadata and DTR images. The newest backups of these parts must fit together. For example, they
+    /// must have been made at about the same time.
     Audit(Box<Audit>),
     /// Print a Swarm or Kubernetes job that runs an audit
     ///
@@ -127,6 +129,8 @@ pub(super) enum Command {
     /// something. To continue after an interruption, run `veritar restore` again without a path.
     ///
     /// This command must run as root. It refuses to run on a machine that is part of a Swarm or has running containers.
+    ///
+    /// For backups that are not of a Docker cluster, run `veritar audit` and follow the steps that it prints.
     Restore(Box<restore::RestoreArgs>),
     /// Remove the autolock from a restored Swarm directory
     ///

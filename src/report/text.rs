@@ -226,11 +226,20 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
 /// Whether the archive is intact, and its only real problem is that no rule set says what it must contain.
 pub(crate) fn lacks_only_rules(outcome: &Outcome) -> bool {
     let mut problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info);
-    let has_no_rules = outcome.findings.iter().any(|finding| *finding.code == code::RULES_NONE);
+    let has_no_rules = severity_of_missing_rules(outcome) == Some(Severity::Error);
     // Codes whose severity the user cannot lower (`is_fixed`) report damaged or unread data. A warning with such a code
     // is therefore a real problem.
     let is_harmless_warning = |finding: &Finding| finding.severity == Severity::Warning && !finding.code.is_fixed();
     has_no_rules && problems.all(|finding| *finding.code == code::RULES_NONE || is_harmless_warning(finding))
+}
+
+/// Whether no rules match the archive, and its receipt makes up for that.
+pub(crate) fn relies_on_receipt(outcome: &Outcome) -> bool {
+    severity_of_missing_rules(outcome) == Some(Severity::Info)
+}
+
+fn severity_of_missing_rules(outcome: &Outcome) -> Option<Severity> {
+    outcome.findings.iter().find(|finding| *finding.code == code::RULES_NONE).map(|finding| finding.severity)
 }
 
 /// The finding that decided the verdict, unless the archive passes.
@@ -251,6 +260,7 @@ pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     }
     let rule_sets: Vec<&str> = outcome.rules.iter().map(|applied| applied.id.as_str()).collect();
     let rules = match rule_sets.as_slice() {
+        [] if relies_on_receipt(outcome) => "archive intact as published, completeness not checked".to_owned(),
         [] => "no rule set applied".to_owned(),
         [ARCHIVE_ONLY] => match checked_content(outcome) {
             Some(checked) => format!("archive intact; {checked}"),

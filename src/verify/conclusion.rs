@@ -75,6 +75,8 @@ impl ReadArchive {
             is_complete: facts.is_complete,
             is_in_use: self.in_use.is_some(),
             allows_zeros_at_end: applied.iter().any(|set| allows_zeros_at_end(set)),
+            needs_no_rules: self.read_outcome.records.is_published
+                && options.severities.get(&code::RULES_NONE).is_none(),
         };
         let mut relaxed_checks = RelaxedChecks::new(options);
         let ungraded = self.take_findings(&verified, &mut evaluation, options);
@@ -100,13 +102,16 @@ impl ReadArchive {
             compared.push(manifest_comparison(manifest_name, usage, &findings));
         }
 
-        // List the layers. The innermost one also stores how many members were checked.
+        // List the layers. The innermost one also stores how many members were checked, and which are databases.
         let mut layers = layers(read.layers, format);
         if format.is_some()
             && let Some(innermost) = layers.last_mut()
         {
             verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
             verified.counts.store_in(innermost);
+            if format != Some(Format::File) {
+                verified.databases.store_in(innermost, &evaluation.rule_sets);
+            }
         }
 
         #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]

@@ -19,6 +19,9 @@ pub(crate) struct Grading {
     pub(crate) is_in_use: bool,
     /// Whether extra zeros at the end are normal for the product that wrote the archive, according to its rule set.
     pub(crate) allows_zeros_at_end: bool,
+    /// Whether a receipt proves that `veritar backup command` has verified and published these bytes. That command
+    /// accepts an archive that no rules match.
+    pub(crate) needs_no_rules: bool,
 }
 
 impl Grading {
@@ -40,6 +43,8 @@ impl Grading {
         } else if code == &code::SQL_TRUNCATED || code == &code::SQLITE_TRUNCATED {
             // A truncated layer already explains why the dump inside it is truncated.
             self.format == Some(Format::File) && !self.is_complete
+        } else if code == &code::RULES_NONE {
+            self.needs_no_rules && self.is_complete
         } else {
             code == &code::TAR_ZEROS_AT_END && self.allows_zeros_at_end
         }

@@ -181,6 +181,8 @@ impl RequiredEncryption {
 pub(crate) struct ComparedRecords {
     pub(crate) comparisons: Vec<Comparison>,
     pub(crate) findings: Vec<Finding>,
+    /// See [`Record::proves_publication`].
+    pub(crate) is_published: bool,
 }
 
 impl ComparedRecords {
@@ -190,10 +192,11 @@ impl ComparedRecords {
 
         // `file` has one list of results for each record that contains signatures, in the order of the records.
         let mut signatures = file.signatures().iter();
-        Self::of(records, |record| {
+        let compared = Self::of(records, |record| {
             let results = if record.signatures().is_some() { signatures.next() } else { None };
             record.compare(&digests, file.bytes(), results.map_or(&[], Vec::as_slice))
-        })
+        });
+        Self { is_published: records.iter().any(|record| record.proves_publication(&digests)), ..compared }
     }
 
     /// Discards backup times that lie in the future. They come from a wrong clock, and would make an old backup look

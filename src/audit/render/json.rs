@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize, Serializer};
 use veritar_verify::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
 
 use crate::assessment::{Audit, PartKind, Readiness};
+use crate::ordinary::{SeriesAudit, SeriesDocument};
 use crate::packed::PackedRecords;
 use crate::record::AuditedArchive as _;
 use crate::restore::PlannedRestoreStep;
 
-/// The readiness of one or several clusters for a restore.
+/// The readiness of clusters and other series of backups for a restore.
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct AuditDocument<'a> {
     schema: u32,
@@ -23,6 +24,12 @@ pub struct AuditDocument<'a> {
     verdict: &'static str,
     /// The backup set of each cluster.
     sets: Vec<BackupSet<'a>>,
+    /// The series of backups that belong to no cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    series: Vec<SeriesDocument<'a>>,
+    /// Series that were left out with an option, or that were ended with `veritar series --end`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ignored_series: Vec<&'a str>,
     /// Files and directories that could not be read, each with the reason.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     unread: &'a [String],
@@ -43,6 +50,7 @@ pub struct AuditDocument<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     missing: Vec<&'a str>,
     /// The verified archives, each as in the report of `verify`, with the additional fields `rehearsed` and `receipt`.
+    /// An intact archive of a counted series passes even if no rules match it.
     #[schemars(with = "Vec<ArchiveRecord>")]
     archives: Archives<'a>,
 }
@@ -60,6 +68,7 @@ impl<'a> AuditDocument<'a> {
 #[derive(Debug)]
 struct Archives<'a> {
     records: &'a [ArchiveRecord],
+    series: &'a SeriesAudit,
     /// The full records, if `records` holds only their summaries.
     packed: Option<&'a PackedRecords>,
     /// Whether to write the lists of a registry's blobs.
@@ -76,7 +85,7 @@ impl Serialize for Archives<'_> {
                 None => record.clone(),
             };
             let blobs = if self.has_blobs { record.blobs.clone() } else { None };
-            list.serialize_element(&ArchiveRecord { blobs, ..full })?;
+            list.serialize_element(&self.series.as_reported(index, ArchiveRecord { blobs, ..full }))?;
         }
         list.end()
     }
@@ -96,13 +105,15 @@ pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_bl
         tool: Tool::default(),
         verdict: audit.verdict.as_str(),
         sets: audit.sets.iter().map(|set| BackupSet::of(set, records)).collect(),
+        series: audit.series.listed.iter().map(|series| SeriesDocument::of(series, audit, records)).collect(),
+        ignored_series: audit.series.left_out().collect(),
         unread: &audit.unread,
         unidentified: audit.unidentified.iter().filter_map(|index| Some(&*records.get(*index)?.source)).collect(),
         ignored: &audit.ignored,
         planned: records.iter().filter(|record| !record.is_deleted).count(),
         failed: unverified(Unverified::Failed),
         missing: unverified(Unverified::Missing),
-        archives: Archives { records, packed: None, has_blobs },
+        archives: Archives { records, series: &audit.series, packed: None, has_blobs },
     }
 }
 
@@ -170,8 +181,8 @@ pub struct RestoreStep {
     pub warning: Option<String>,
     /// The prerequisites of the step.
     pub needs: Vec<String>,
-    /// The commands to run as root in bash. Several commands form one block, which stops at the first failure. Absent
-    /// if there is nothing to run.
+    /// The commands to run in bash, as root for a cluster. Several commands form one block, which stops at the first
+    /// failure. Absent if there is nothing to run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
     /// How to confirm that the step worked.

@@ -15,6 +15,7 @@ pub use json::{RestoreStep, audit_document};
 pub use text::{
     AuditTextOptions, write_audit, write_audit_with, write_audited_archives, write_restore_losses, write_restore_step,
 };
+pub(crate) use text::{Explained, styled, word};
 
 /// Returns the JSON Schema of the audit report.
 pub fn audit_schema() -> Value {

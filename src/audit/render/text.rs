@@ -1,16 +1,17 @@
-//! Writes an audit as text: the verdict, the parts and findings of each cluster, and the restore steps.
+//! Writes an audit as text: the verdict, the parts and findings of each cluster, the restore steps, and the series.
 //!
 //! A *set* has one archive for each *part* of a cluster, such as Swarm. A *record* is the JSON report on an archive.
 
 use std::collections::BTreeSet;
 use std::io;
 
-use veritar_core::code::{self, Severity};
-use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, human_duration, shell_quoted};
+use veritar_core::code::Severity;
+use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, human_duration};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_verify::document::{ArchiveRecord, Unverified};
 
 use crate::assessment::{Audit, BackupSet, Readiness};
+use crate::ordinary::write_series;
 use crate::record::AuditedArchive as _;
 use crate::render::RestoreStep;
 use crate::render::parts::{TIME_FORMAT, write_parts};
@@ -19,26 +20,21 @@ use crate::render::parts::{TIME_FORMAT, write_parts};
 const MAX_UNVERIFIED: usize = 20;
 
 /// The `why` and `fix` texts that the report has already printed. Clusters often share them, so each is printed once.
-type Explained<'a> = BTreeSet<(&'a str, &'a str)>;
-
-/// On a terminal, the report names at most this many archives that belong to no cluster, unless it is verbose.
-const MAX_UNASSIGNED: usize = 5;
+pub(crate) type Explained<'a> = BTreeSet<(&'a str, &'a str)>;
 
 /// Selects what the text report of an audit contains.
 #[derive(Debug, Clone, Copy)]
-pub struct AuditTextOptions<'a> {
+pub struct AuditTextOptions {
     /// Whether to write the restore steps.
     pub has_steps: bool,
     /// Whether a terminal gets all details. Other destinations always do.
     pub is_verbose: bool,
     /// Whether to suggest options that `veritar audit` has, but `veritar restore` lacks.
     pub has_audit_hints: bool,
-    /// The directory that was audited, if there was only one. Suggested commands refer to it.
-    pub directory: Option<&'a str>,
 }
 
-impl AuditTextOptions<'_> {
-    fn is_brief(&self, out: &dyn TextWriter) -> bool {
+impl AuditTextOptions {
+    pub(crate) fn is_brief(&self, out: &dyn TextWriter) -> bool {
         !self.is_verbose && out.width().is_some()
     }
 }
@@ -48,7 +44,7 @@ impl AuditTextOptions<'_> {
 /// # Errors
 /// The output could not be written.
 pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
-    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: true, directory: None };
+    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: true };
     write_audit_with(out, audit, records, options)
 }
 
@@ -60,7 +56,7 @@ pub fn write_audit_with(
     out: &mut dyn TextWriter,
     audit: &Audit,
     records: &[ArchiveRecord],
-    options: AuditTextOptions<'_>,
+    options: AuditTextOptions,
 ) -> io::Result<()> {
     let total = total_line(audit, records);
     // Scripts may read either the first or the last line. On a terminal, only the last line is sure to stay visible.
@@ -74,24 +70,20 @@ pub fn write_audit_with(
         [set] => write_only_cluster(out, set, records, options)?,
         sets => write_clusters(out, sets, records, options)?,
     }
+    write_series(out, audit, records, options)?;
 
     for unread in &audit.unread {
         writeln!(out, "  failed to read {}; its archives were not audited", escaped_message(unread))?;
     }
     write_unverified(out, records)?;
     write_unidentified(out, audit, records)?;
-    write_ignored(out, audit, records, options)?;
-    let mut unassigned = audit.unassigned.iter().filter_map(|index| records.get(*index));
-    let has_other_backups = unassigned.any(|record| why_locked(record).is_none());
-    if audit.sets.is_empty() && audit.ignored.is_empty() && has_other_backups {
-        suggest_verify(out, audit, records, options.directory)?;
-    }
+    write_ignored(out, audit)?;
 
     if is_terminal && options.has_audit_hints {
         write_assumptions(out, audit)?;
     }
     match &audit.sets[..] {
-        [set] if is_terminal && set.verdict == audit.verdict => {
+        [set] if is_terminal && set.verdict == audit.verdict && audit.series.counted().is_empty() => {
             // After any other verdict, the age would read like its reason.
             let age = if audit.verdict == Readiness::Ready { describe_age(set, audit, records) } else { None };
             let age = age.map(|age| format!(": {age}")).unwrap_or_default();
@@ -130,7 +122,7 @@ fn write_only_cluster(
     out: &mut dyn TextWriter,
     set: &BackupSet,
     records: &[ArchiveRecord],
-    options: AuditTextOptions<'_>,
+    options: AuditTextOptions,
 ) -> io::Result<()> {
     let mut explained = Explained::new();
     // On a terminal, the last line of the report gives the verdict.
@@ -179,7 +171,7 @@ fn write_clusters(
     out: &mut dyn TextWriter,
     sets: &[BackupSet],
     records: &[ArchiveRecord],
-    options: AuditTextOptions<'_>,
+    options: AuditTextOptions,
 ) -> io::Result<()> {
     let mut explained = Explained::new();
     for set in sets {
@@ -196,13 +188,8 @@ fn write_clusters(
     writeln!(out)
 }
 
-/// Writes the clusters that were left out, and the archives that belong to no cluster.
-fn write_ignored(
-    out: &mut dyn TextWriter,
-    audit: &Audit,
-    records: &[ArchiveRecord],
-    options: AuditTextOptions<'_>,
-) -> io::Result<()> {
+/// Writes the clusters that were left out.
+fn write_ignored(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
     for cluster in &audit.ignored {
         let reason = if audit.ended.contains(cluster) {
             "its series were ended with `veritar series --end`"
@@ -211,52 +198,7 @@ fn write_ignored(
         };
         out.headline(&format!("  ignored cluster {}: ", escaped(cluster.as_bytes())), reason)?;
     }
-
-    let shown = if options.is_brief(out) { MAX_UNASSIGNED } else { audit.unassigned.len() };
-    for record in audit.unassigned.iter().take(shown).filter_map(|index| records.get(*index)) {
-        let reason = why_locked(record).unwrap_or("belongs to no part of a cluster");
-        out.headline(&format!("  ignored {}: ", escaped(record.source.as_bytes())), reason)?;
-    }
-    let more = audit.unassigned.len().saturating_sub(shown);
-    if more > 0 {
-        writeln!(out, "  ignored {more} more; --verbose lists all")?;
-    }
     Ok(())
-}
-
-/// Explains why an archive could not be decrypted. Returns `None` if no secret is missing.
-fn why_locked(record: &ArchiveRecord) -> Option<&'static str> {
-    let reasons = [
-        (&code::OPENPGP_PASSPHRASE_MISSING, "it is encrypted, and its passphrase is missing; use --passphrase-file"),
-        (&code::OPENPGP_PASSPHRASE_WRONG, "it is encrypted, and the passphrase is wrong"),
-        (&code::OPENPGP_KEY_MISSING, "it is encrypted, and its secret key is missing; use --secret-key"),
-    ];
-    let has_finding = |id: &str| record.findings.iter().any(|finding| finding.code == id);
-    reasons.into_iter().find(|(code, _)| has_finding(code.id)).map(|(_, reason)| reason)
-}
-
-/// Writes the command that checks archives which are not the backups of a cluster.
-fn suggest_verify(
-    out: &mut dyn TextWriter,
-    audit: &Audit,
-    records: &[ArchiveRecord],
-    directory: Option<&str>,
-) -> io::Result<()> {
-    let directory = directory.map_or_else(|| "DIRECTORY".to_owned(), shell_quoted);
-    let mut command = format!("veritar verify {directory} --max-age 26h");
-    // Without this option, an intact archive that no rules match would be inconclusive again.
-    let mut archives = audit.unassigned.iter().filter_map(|index| records.get(*index));
-    if archives.any(|record| record.rules.is_empty()) {
-        command.push_str(" --allow-unknown");
-    }
-
-    writeln!(out)?;
-    out.prose(
-        "",
-        "An audit only covers the backups of Swarm, UCP, DTR and registries. To check that other backups are intact \
-         and recent, run:",
-    )?;
-    writeln!(out, "  {}\n", escaped_message(&command))
 }
 
 /// Writes which archives could not be recognised, and what to do.
@@ -303,22 +245,42 @@ fn write_unverified(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::
 
 /// Returns the summary line that opens and closes the report.
 fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
-    let count = |verdict| audit.sets.iter().filter(|set| set.verdict == verdict).count();
+    let of_sets: Vec<Readiness> = audit.sets.iter().map(|set| set.verdict).collect();
+    let of_series: Vec<Readiness> = audit.series.counted().iter().map(|series| series.verdict).collect();
+
+    let mut totals = Vec::new();
+    if !of_sets.is_empty() {
+        totals.push(format!("{}: {}", counted(of_sets.len(), "cluster"), count_verdicts(&of_sets)));
+    } else if audit.options.requires_cluster() || !audit.series.are_counted {
+        totals.push("0 clusters: no cluster backups found".to_owned());
+    }
+    if !of_series.is_empty() {
+        totals.push(format!("{} series: {}", of_series.len(), count_verdicts(&of_series)));
+    }
+    if totals.is_empty() {
+        totals.push("0 clusters or series: no backups to audit".to_owned());
+    }
+
+    let worst = of_sets.iter().chain(&of_series).copied().max();
+    let reason = worst.and_then(|worst| why_undecided(audit, worst, records));
+    let reason = reason.map(|reason| format!(", but {reason}")).unwrap_or_default();
+    format!("{} {}{reason}", styled(audit.verdict), totals.join("; "))
+}
+
+/// Counts each verdict, as in `2 ready, 1 not ready`.
+fn count_verdicts(verdicts: &[Readiness]) -> String {
+    let count = |verdict| verdicts.iter().filter(|other| **other == verdict).count();
     let counts: Vec<String> = [Readiness::Ready, Readiness::NotReady, Readiness::Undecided]
         .into_iter()
         .filter(|verdict| count(*verdict) > 0)
         .map(|verdict| format!("{} {}", count(verdict), word(verdict)))
         .collect();
-    let counts = if counts.is_empty() { "no cluster backups found".to_owned() } else { counts.join(", ") };
-    let clusters = counted(audit.sets.len(), "cluster");
-    let reason = why_undecided(audit, records).map(|reason| format!(", but {reason}")).unwrap_or_default();
-    format!("{} {clusters}: {counts}{reason}", styled(audit.verdict))
+    counts.join(", ")
 }
 
-/// Explains an undecided audit whose cause lies outside its clusters, such as an archive that has no result yet.
-/// Returns `None` in all other cases.
-fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
-    let worst = audit.sets.iter().map(|set| set.verdict).max()?;
+/// Explains an undecided audit whose cause lies outside its clusters and series, such as an archive that has no result
+/// yet. `worst` is the worst verdict among those. Returns `None` in all other cases.
+fn why_undecided(audit: &Audit, worst: Readiness, records: &[ArchiveRecord]) -> Option<String> {
     if audit.verdict != Readiness::Undecided || worst == Readiness::Undecided {
         return None;
     }
@@ -337,16 +299,16 @@ fn why_undecided(audit: &Audit, records: &[ArchiveRecord]) -> Option<String> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_audited_archives(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::Result<()> {
+pub fn write_audited_archives(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     writeln!(out, "\narchives")?;
-    for record in records.iter().filter(|record| !record.is_deleted) {
-        let verdict = record.verdict.as_str();
+    for (index, record) in records.iter().enumerate().filter(|(_, record)| !record.is_deleted) {
+        let verdict = audit.series.verdict_of(index, record).as_str();
         writeln!(out, "  {verdict:<12} {:>10}  {}", human_bytes(record.bytes), escaped(record.source.as_bytes()))?;
     }
     Ok(())
 }
 
-fn word(verdict: Readiness) -> &'static str {
+pub(crate) fn word(verdict: Readiness) -> &'static str {
     match verdict {
         Readiness::Ready => "ready",
         Readiness::NotReady => "not ready",
@@ -354,7 +316,7 @@ fn word(verdict: Readiness) -> &'static str {
     }
 }
 
-fn styled(verdict: Readiness) -> String {
+pub(crate) fn styled(verdict: Readiness) -> String {
     let style = match verdict {
         Readiness::Ready => GREEN,
         Readiness::NotReady => RED,

@@ -162,7 +162,7 @@ pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePat
 
 /// Returns the codes that would stop an extraction, although the audit has accepted the archive with them. The rules of
 /// a product or the user's settings can be more lenient than `veritar extract`.
-fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'static Code> {
+pub(super) fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'static Code> {
     let has = |code: &&Code| archive.findings.iter().any(|finding| finding.code == code.id);
     let irregular_end = [&code::RULE_TAR_POLICY, &code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
     let archive_form = irregular_end.iter().any(has).then_some(&code::RULE_TAR_POLICY);

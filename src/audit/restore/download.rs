@@ -55,7 +55,7 @@ pub(super) fn step(set: RestoreSet<'_>) -> Option<PlannedRestoreStep> {
     })
 }
 
-fn is_web(url: &str) -> bool {
+pub(super) fn is_web(url: &str) -> bool {
     url.starts_with("http")
 }
 

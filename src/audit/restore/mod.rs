@@ -4,18 +4,22 @@
 //! A backup set has up to four archives: Swarm, its management layer UCP (later MKE), the metadata of the registry DTR
 //! (later MSR), and the images of that registry. Each is described by its *record*, the report on its verification.
 //!
-//! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. Each other
-//! module handles one product. File names and values from archives are always quoted in commands.
+//! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. The modules
+//! `series` and `databases` plan the restore of a backup that belongs to no cluster. Each other module handles one
+//! product. File names and values from archives are always quoted in commands.
 
 mod archive;
+mod databases;
 mod download;
 mod dtr;
 mod msr;
 mod registry;
+mod series;
 mod successors;
 mod swarm;
 mod ucp;
 
+pub(crate) use series::series_steps;
 pub(crate) use successors::is_successor;
 
 use veritar_core::shell_quoted;

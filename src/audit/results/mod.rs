@@ -31,6 +31,7 @@ use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 use veritar_verify::{FolderChecksums, FoundArchives, VerifyOptions};
 
 use crate::error::AuditError;
+use crate::record::AuditedArchive as _;
 use storage::{Presence, ResultStorage};
 
 pub use inputs::{JOB_FILES, ReadSettings};
@@ -317,7 +318,9 @@ impl Results {
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
         // A recent result of a shared audit is reused even if it would otherwise be verified again.
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
-        match archive.verdict {
+        // An audit accepts an intact archive without rules, and reading it again would not make rules match.
+        let verdict = if archive.lacks_only_rules() { Overall::Pass } else { archive.verdict };
+        match verdict {
             // If the passphrase may have changed, an earlier pass does not show that it still opens the archive.
             Overall::Pass if is_encrypted && self.has_changing_secret => is_of_this_audit,
             Overall::Pass => true,

@@ -10,6 +10,7 @@ use veritar_io::ArchivePath;
 use veritar_verify::VerifyOptions;
 
 use super::archive_path::path_parser;
+use super::secrets::typed_secret_options;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
 use super::{CheckArgs, FailOn, ReadArgs, ReportArgs, SearchArgs};
@@ -17,7 +18,7 @@ use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = "\
 Examples:
-  # Check that a cluster can be restored, and print the restore steps
+  # Check that the newest backups can be restored, and print the steps
   veritar audit /backups --passphrase-file pw
   # Check every night, and read only the archives that are new
   veritar audit /backups --max-age 30h --results /var/lib/veritar --no-steps
@@ -47,14 +48,33 @@ pub(crate) struct Audit {
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
     pub(crate) selection: SelectionArgs,
+    /// Count other series for the verdict, next to a cluster
+    ///
+    /// A series is the archives that one backup job writes over time. If there are backups of a cluster, veritar only
+    /// lists the other series by default. With this option, they must be ready too, and the report has their restore
+    /// steps. They never make up for a missing backup of the cluster.
+    #[arg(long, help_heading = "Requirements", hide_short_help = true)]
+    pub(crate) all_series: bool,
+    /// Leave out a series of backups
+    ///
+    /// Use this option for a backup job that no longer runs, or for an archive that was made only once. Give the name
+    /// that the report shows, or its short form, such as shop for shop-*.sql.gz. This option can be repeated.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) ignore_series: Vec<String>,
+    /// Audit a series as ordinary backups, despite its name
+    ///
+    /// A file name with a word such as swarm, ucp, images or metadata suggests the backup of a cluster. If the content
+    /// is something else, the verdict is undecided, because the wrong directory may have been archived. Use this option
+    /// if the word means something else, as in product-images. This option can be repeated.
+    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
+    pub(crate) not_cluster: Vec<String>,
     /// Maximum age of the newest backups
     ///
-    /// A cluster is not ready if the newest backup of any part is older than this. Give a duration such as 26h or 8d. A
-    /// number without a unit means days.
+    /// A series is not ready if its newest backup is older than this. The same applies to each part of a cluster. Give
+    /// a duration such as 26h or 8d. A number without a unit means days.
     ///
-    /// Two other commands also have --max-age. For backups that are not of a Swarm, UCP or DTR cluster, use
-    /// `veritar verify`, which reads each archive. For the quickest check, use `veritar status`, which reads only the
-    /// receipts that `veritar backup` writes.
+    /// By default, the limit for a series is twice the usual time between its backups, plus two days. The backups of a
+    /// cluster have no default limit.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Maximum time between the backups of the parts
@@ -72,13 +92,14 @@ pub(crate) struct Audit {
     /// History or JSON report of `veritar rehearse`
     ///
     /// The history is the file that `veritar rehearse --history` writes. The audit then shows how long the last trial
-    /// restore of each part took. It warns about parts that were never rehearsed. This option can be repeated.
+    /// restore of each series or part took. It warns about those that were never rehearsed. This option can be
+    /// repeated.
     #[arg(long, value_name = "FILE", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) rehearsals: Vec<PathBuf>,
     /// Maximum age of the last rehearsal
     ///
-    /// The audit warns about each part that has not been rehearsed within this time. Give a duration such as 8d or 4w.
-    /// A number without a unit means days. The default is 31d.
+    /// The audit warns about each series or part that has not been rehearsed within this time. Give a duration such as
+    /// 8d or 4w. A number without a unit means days. The default is 31d.
     #[arg(
         long,
         value_name = "DURATION",
@@ -160,7 +181,7 @@ pub(crate) struct Audit {
     /// Only the text report omits the steps. JSON and HTML reports always contain the steps.
     #[arg(long)]
     pub(crate) no_steps: bool,
-    /// Explain warnings, and list all ignored archives
+    /// Explain all warnings, and list all series
     ///
     /// You need this option only on a terminal. A text report that goes to a pipe or a file always has these details.
     #[arg(long, short)]
@@ -196,6 +217,10 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.severities = verifying.severities.clone();
     options.clusters.clone_from(&args.selection.cluster);
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
+    options.series.counts_all = args.all_series;
+    options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
+    options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
+    options.series.secret_options = typed_secret_options(&args.reading.keys);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {
         let Some(target) = parse_target_version(typed) else {

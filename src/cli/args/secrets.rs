@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use veritar_core::{ExpectedEncryption, Secret, SecretProvider, decode_text, escaped, escaped_path};
+use veritar_audit::JOB_FILES;
+use veritar_core::{ExpectedEncryption, Secret, SecretProvider, decode_text, escaped, escaped_path, shell_quoted};
 use veritar_envelope::has_secret_key;
 use veritar_probe::UnlockKey;
 use veritar_verify::document::SecretOptions;
@@ -337,6 +338,19 @@ pub(crate) fn restore_options(typed: &SecretArgs) -> SecretOptions {
         unlock.push(format!("--unlock-key-file {unlock_key}"));
     }
     SecretOptions { decrypt: decrypt.join(" "), unlock: unlock.join(" ") }
+}
+
+/// Returns the options that name the user's own files with passphrases and keys, for commands that the user will copy.
+/// Pipes and the secrets of a job are left out, because they will be gone by then.
+pub(crate) fn typed_secret_options(typed: &SecretArgs) -> String {
+    let mut options = Vec::new();
+    for (option, paths) in [("--passphrase-file", &typed.passphrase_file), ("--secret-key", &typed.secret_key)] {
+        let is_lasting = |path: &&PathBuf| path.is_file() && !path.starts_with("/dev") && !path.starts_with(JOB_FILES);
+        for path in paths.iter().filter(is_lasting) {
+            options.push(format!("{option} {}", shell_quoted(&path.to_string_lossy())));
+        }
+    }
+    options.join(" ")
 }
 
 /// Yields the names for several secrets of one kind, such as `passphrase`, `passphrase-2` and `passphrase-3`.

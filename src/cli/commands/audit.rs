@@ -1,21 +1,22 @@
-//! `veritar audit`: verifies the backups of clusters, and reports whether each cluster can be restored from them.
+//! `veritar audit`: verifies backups, and reports whether each series and each cluster can be restored from them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role,
-    add_receipts, audit, audit_document, summarize, without_rejected, write_audit, write_audit_with,
+    Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, Series,
+    SkippedFile, add_receipts, audit, audit_document, summarize, without_rejected, write_audit, write_audit_with,
     write_audited_archives,
 };
+use veritar_core::escaped;
 use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
 };
-use veritar_verify::VerifyOptions;
 use veritar_verify::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
+use veritar_verify::{FoundArchives, VerifyOptions};
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
@@ -34,7 +35,7 @@ const MAX_REPORT_BYTES: u64 = 256 << 20;
 pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let mut verifying = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     verifying.read.blobs = true;
-    let auditing = audit_options(args, &verifying)?;
+    let mut auditing = audit_options(args, &verifying)?;
     let role = match args.partition {
         Some(partition) => Role::Share(partition),
         None if args.merge => Role::Merge,
@@ -59,7 +60,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     }
 
     let mut found = found.at(&args.paths);
-    found.paths = without_rejected(found.paths, &args.paths);
+    auditing.series.skipped = skip_rejected(&mut found, &args.paths);
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let inputs = Inputs::of_audit(args, &found.paths);
@@ -100,30 +101,37 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
     // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
+    for name in &audit.series.unknown_names {
+        let name = escaped(name.as_bytes());
+        output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
+    }
 
-    let directory = only_directory(&args.paths);
-    let text = AuditTextOptions {
-        has_steps: !args.no_steps,
-        is_verbose: args.verbose,
-        has_audit_hints: true,
-        directory: directory.as_deref(),
-    };
+    let text = AuditTextOptions { has_steps: !args.no_steps, is_verbose: args.verbose, has_audit_hints: true };
     let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
     let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
         if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
-    let is_silent =
-        args.reading.effort.quiet && reports.format == VerdictFormat::Text && audit.verdict == Readiness::Ready;
+    let is_all_well = audit.verdict == Readiness::Ready && !audit.series.needs_attention();
+    let is_silent = args.reading.effort.quiet && reports.format == VerdictFormat::Text && is_all_well;
     Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
 }
 
-/// Returns the name of the audited directory, if the user named one directory and nothing else.
-fn only_directory(paths: &[ArchivePath]) -> Option<String> {
-    match paths {
-        [path] if path.is_directory() => Some(path.name()),
-        _ => None,
-    }
+/// Removes the archives that `veritar backup` has rejected from `found`. Returns these and the files that do not look
+/// like backups, because either can show that the last backup of a series has failed.
+fn skip_rejected(found: &mut FoundArchives, named: &[ArchivePath]) -> Vec<SkippedFile> {
+    let all = std::mem::take(&mut found.paths);
+    found.paths = without_rejected(all.clone(), named);
+
+    let kept: BTreeSet<&ArchivePath> = found.paths.iter().collect();
+    let rejected = all.into_iter().filter(|path| !kept.contains(path));
+    let others = found.other_files.iter().map(|name| ArchivePath::from_report_source(name));
+    let describe = |path: ArchivePath| SkippedFile {
+        path: path.name(),
+        modified: path.modified().and_then(|time| Timestamp::try_from(time).ok()),
+        bytes: path.bytes().unwrap_or_default(),
+    };
+    rejected.chain(others).map(describe).collect()
 }
 
 /// Rejects the options that cannot be used when the audit reads JSON reports instead of archives.
@@ -243,7 +251,7 @@ struct AuditReport<'a> {
     records: &'a [ArchiveRecord],
     packed: &'a PackedRecords,
     started: Timestamp,
-    text: AuditTextOptions<'a>,
+    text: AuditTextOptions,
 }
 
 impl AuditReport<'_> {
@@ -251,35 +259,43 @@ impl AuditReport<'_> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
         if let Some(write) = pipeline_writer(format) {
             let mut summary = Summary::default();
-            self.clusters().for_each(|cluster| summary.add(&cluster.source, cluster.verdict));
-            self.archives().for_each(|(_, archive)| summary.add(&archive.source, archive.verdict));
+            self.subjects().for_each(|subject| summary.add(&subject.source, subject.verdict));
+            for (index, archive) in self.archives() {
+                summary.add(&archive.source, self.audit.series.verdict_of(index, archive));
+            }
             let run =
                 VerificationRun { summary: &summary, started: self.started, finished, directory: &current_directory() };
-            let archives = self.archives().map(|(index, archive)| self.packed.whole(index, archive));
-            return write(out, &mut self.clusters().map(Ok).chain(archives), &run);
+            let archives = self.archives().map(|(index, archive)| self.whole(index, archive));
+            return write(out, &mut self.subjects().map(Ok).chain(archives), &run);
         }
         match format {
             VerdictFormat::Text => write_audit_with(out, self.audit, self.records, self.text),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
-                write_json(out, &ArchiveRecord { blobs: archive.blobs.clone(), ..self.packed.whole(index, archive)? })?;
+                write_json(out, &ArchiveRecord { blobs: archive.blobs.clone(), ..self.whole(index, archive)? })?;
                 out.write_all(b"\n")
             }),
             VerdictFormat::Html => {
                 let text = output::plain_text(|text| {
                     write_audit(text, self.audit, self.records)?;
-                    write_audited_archives(text, self.records)
+                    write_audited_archives(text, self.audit, self.records)
                 })?;
                 let document = audit_document(self.audit, self.records, false).with_full_records(self.packed);
                 write_html(out, verdict.into(), finished, &document, &text)
             }
             VerdictFormat::Intoto => {
                 let mut claim = Claim::default();
+                let series = self.audit.series.counted();
                 let findings = self.audit.sets.iter().flat_map(|set| &set.findings);
+                let findings = findings.chain(series.iter().flat_map(|series| &series.findings));
                 claim.add_findings(findings.map(|finding| (finding.code.id, finding.severity)));
                 // The other archives did not contribute to the verdict.
                 let selected = self.audit.sets.iter().flat_map(|set| &set.parts);
                 let selected = selected.filter_map(|part| self.records.get(part.archive?));
                 selected.for_each(|archive| claim.add_archive(archive, finished));
+                for index in series.iter().flat_map(Series::selected) {
+                    let Some(archive) = self.records.get(index) else { continue };
+                    claim.add_archive(&self.whole(index, archive)?, finished);
+                }
                 write_evidence(out, key, claim, verdict == Readiness::Ready)
             }
             _ => {
@@ -295,13 +311,20 @@ impl AuditReport<'_> {
         self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted)
     }
 
-    /// Presents each cluster as an archive with the findings of the audit, for formats that know only archives.
-    fn clusters(&self) -> impl Iterator<Item = ArchiveRecord> {
-        self.audit.sets.iter().map(|set| ArchiveRecord {
+    /// Returns the full record of an archive, with the verdict that the audit gives it.
+    fn whole(&self, index: usize, summary: &ArchiveRecord) -> io::Result<ArchiveRecord> {
+        Ok(self.audit.series.as_reported(index, self.packed.whole(index, summary)?))
+    }
+
+    /// Presents each cluster and each counted series as an archive with the findings of the audit, for formats that
+    /// know only archives.
+    fn subjects(&self) -> impl Iterator<Item = ArchiveRecord> {
+        let clusters = self.audit.sets.iter().map(|set| ArchiveRecord {
             source: set.cluster.as_deref().map_or_else(|| "cluster".to_owned(), |id| format!("cluster {id}")),
             verdict: set.verdict.into(),
             findings: set.findings.iter().map(Finding::from).collect(),
             ..ArchiveRecord::default()
-        })
+        });
+        clusters.chain(self.audit.series.counted().iter().map(Series::as_record))
     }
 }

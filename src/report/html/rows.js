@@ -121,7 +121,7 @@ function tableViews(groups) {
       columns: [
         { title: "Result", width: "10.5rem", isState: true, text: (row) => row.verdict, order: (row) => VERDICTS.indexOf(row.verdict) },
         { title: "Name", text: (row) => row.name, opens: true },
-        { title: report.sets ? "Part" : "Backup of", width: "10rem", extra: true, text: (row) => row.part },
+        { title: report.sets && !report.series ? "Part" : "Backup of", width: "10rem", extra: true, text: (row) => row.part },
         { title: "Taken", width: "13.5rem", extra: true, text: (row) => minute(row.time), order: (row) => row.time ?? 0 },
         { title: "Size", width: "7rem", extra: true, text: (row) => (row.verdict === "unreadable" ? "–" : size(bytes(row))), order: bytes },
         { title: "Layers", width: "11rem", extra: true, text: layers },

@@ -13,7 +13,7 @@ const PARTS = {
 /** The look of each verdict, status and severity. */
 const STATES = {
   pass: "good", ready: "good", present: "good", included: "good", verified: "good",
-  fail: "bad", "not-ready": "bad", missing: "bad", stale: "bad", damaged: "bad", failed: "bad", error: "bad",
+  fail: "bad", "not-ready": "bad", missing: "bad", stale: "bad", shrunk: "bad", damaged: "bad", failed: "bad", error: "bad",
   inconclusive: "unsure", undecided: "unsure", unreadable: "unsure", unchecked: "unsure", absent: "unsure", warning: "unsure",
 };
 
@@ -127,7 +127,7 @@ function withPartsOfSeries(backups) {
   return backups.map((each) => (each.archive.rules?.length ? each : { ...each, part: parts.get(series(each)) ?? each.part }));
 }
 
-/** The clusters of an audit. The archives of `verify` are one group. */
+/** The clusters and series of an audit. The archives of `verify` are one group. */
 function readGroups() {
   if (!report.sets) {
     const history = withPartsOfSeries(report.archives.map((archive) => backup(archive)));
@@ -139,7 +139,7 @@ function readGroups() {
   const archives = new Map(report.archives.map((archive) => [archive.source, archive]));
   const lost = ({ archive, verdict, bytes }) => ({ source: archive ?? "", verdict, bytes });
   const read = (part) => backup(archives.get(part.archive) ?? lost(part), part);
-  return report.sets.map((set) => ({
+  const clusters = report.sets.map((set) => ({
     title: `${set.cluster ? `Cluster ${set.cluster}` : "Cluster without identifier"} ${set.origin ?? ""}`.trim(),
     verdict: set.verdict,
     parts: set.parts.map(read),
@@ -150,6 +150,33 @@ function readGroups() {
     steps: set.lossy_steps ?? set.steps,
     findings: set.findings,
   }));
+  return [...clusters, ...(report.series ?? []).map((series) => seriesGroup(series, read))];
+}
+
+/** A series that belongs to no cluster. `read` converts one of its backups. */
+function seriesGroup(series, read) {
+  // The verdict in the history is that of the audit, which accepts an archive without rules.
+  const history = series.history.map((listed) => ({ ...read(listed), part: series.name, verdict: listed.verdict }));
+  const named = (name) => history.find((each) => each.archive.source === name);
+  const toRestore = series.to_restore.map(named);
+  const row = (part, each, status = each?.verdict) => each && { ...each, part, status };
+  // An archive can be intact although most of its data is missing.
+  const hasShrunk = series.findings.some((finding) => finding.code === "audit/newest-shrunk" && finding.severity === "error");
+  const newest = row("Newest", named(series.newest), hasShrunk ? "shrunk" : undefined);
+  const isFallback = toRestore.length > 0 && series.to_restore.at(-1) !== series.newest;
+  return {
+    title: `Series ${series.name}`,
+    isSeries: true,
+    isUncounted: !series.counted,
+    verdict: series.verdict,
+    parts: [newest, isFallback && row("Last good", toRestore.at(-1))].filter(Boolean),
+    earlier: [],
+    toRestore,
+    losses: series.loss ? [series.loss] : [],
+    history,
+    steps: series.steps,
+    findings: series.findings.map((finding) => ({ ...finding, series: series.name })),
+  };
 }
 
 function findingsOf({ archive, name, verdict }) {
@@ -241,8 +268,8 @@ function archiveLink(each) {
   return element("button", { type: "button", class: "link name", click: () => openArchive(each) }, each.name);
 }
 
-function partTable(caption, parts) {
-  const columns = ["Part", "Status", "Taken", "Size", "Version", "Archive"];
+function partTable(caption, parts, subject = "Part") {
+  const columns = [subject, "Status", "Taken", "Size", "Version", "Archive"];
   const extra = (index) => (index === 3 || index === 4 ? "extra" : undefined);
   // On narrow screens the rows are no table for the browser; the roles keep them one for screen readers.
   const cell = (...content) => element("td", { role: "cell" }, content);
@@ -351,20 +378,25 @@ function openDialog(title, content) {
   dialog.scrollTop = 0;
 }
 
-/** How many clusters or archives have which verdict, or the name of the only one. */
+/** How many clusters, series or archives have which verdict, or the name of the only one. */
 function overview(groups) {
-  const results = report.sets ? groups : groups[0].history;
-  if (results.length === 0) return "No backups were found.";
+  const results = report.sets ? groups.filter((group) => !group.isUncounted) : groups[0].history;
+  if (results.length === 0) return groups.length > 0 && report.sets ? "No backups of a cluster were found." : "No backups were found.";
   if (results.length === 1) return results[0].title ?? results[0].archive.source;
   const counts = [...groupBy(results, (each) => each.verdict)]
     .sort(([one], [other]) => VERDICTS.indexOf(one) - VERDICTS.indexOf(other))
     .map(([verdict, same]) => `${same.length.toLocaleString("en")} ${verdict.replace("-", " ")}`);
   const unchecked = report.unchecked?.length > 0 ? `. Not checked because they do not look like backups: ${plural(report.unchecked.length, "file")}` : "";
-  return `${plural(results.length, report.sets ? "cluster" : "archive")}: ${counts.join(", ")}${unchecked}`;
+  const series = results.filter((each) => each.isSeries).length;
+  const others = results.length - series;
+  const subjects = [others > 0 && plural(others, report.sets ? "cluster" : "archive"), series > 0 && `${series.toLocaleString("en")} series`];
+  return `${subjects.filter(Boolean).join(" and ")}: ${counts.join(", ")}${unchecked}`;
 }
 
 /** What to do first: restore what is left, or follow the advice of the worst findings. */
-function advice(groups) {
+function advice(allGroups) {
+  // Series that do not count come last, so the other groups keep their positions.
+  const groups = allGroups.filter((group) => !group.isUncounted);
   const timesOf = (parts) => parts.map((part) => part.time).filter((time) => time !== undefined);
   const spare = groups.filter((group) => group.losses.length > 0 && timesOf(group.toRestore).length > 0).map((group) => element("li", {},
     element("strong", {}, `Use the backups of ${minute(Math.max(...timesOf(group.toRestore)))}`),
@@ -374,7 +406,8 @@ function advice(groups) {
   const [errors, warnings] = ["error", "warning"].map((severity) => findings.filter((finding) => finding.severity === severity));
   const isGood = STATES[report.verdict] === "good";
   const step = (group) => element("li", {},
-    element("strong", {}, sentence(group.findings[0].message)), archiveOf(group.findings[0]),
+    // The message about a series begins with a file name, which must keep its spelling.
+    element("strong", {}, (group.series === undefined ? sentence : prose)(group.findings[0].message)), archiveOf(group.findings[0]),
     group.findings.length > 1 && ` (and ${group.findings.length - 1} more)`, element("div", {}, sentence(group.help)));
   // One step is enough for an archive, because another copy of it will not have the same findings.
   const started = new Set();
@@ -403,7 +436,8 @@ function advice(groups) {
 function groupSection(group, index, groups) {
   const isOnly = groups.length === 1;
   const isSingle = !report.sets && group.history.length === 1;
-  const shown = group.findings.filter((finding) => finding.severity !== "info");
+  // The only note about a series says that its completeness was not checked.
+  const shown = group.findings.filter((finding) => finding.severity !== "info" || group.isSeries);
   const findings = !isSingle && shown.length > 0 && element("section", {}, element("h3", {}, "Findings"), findingList(shown));
   const steps = group.steps.length > 0 && element("section", {}, element("details", { open: isOnly },
     element("summary", {}, element("h3", { id: `steps-${index}` }, "How to restore it"), ` ${plural(group.steps.length, "step")}`),
@@ -413,14 +447,16 @@ function groupSection(group, index, groups) {
       element("h2", { id: `group-${index}` }, isSingle ? "The archive" : group.title),
       group.verdict && state(group.verdict, group.verdict.replace("-", " ")), isSingle && state(group.history[0].verdict)),
     isSingle && archiveDetail(group.history[0]),
-    report.sets && partTable("The newest backup of each part", group.parts),
+    group.isUncounted && element("p", { class: "quiet" }, prose("This series does not count for the verdict. `--all-series` includes it.")),
+    report.sets && !group.isSeries && partTable("The newest backup of each part", group.parts),
+    group.isSeries && [group.parts.length > 0 && partTable("The newest backup", group.parts, "Backup"), timeLine(group)],
     group.earlier.length > 0 && element("section", {},
       element("h3", {}, "An earlier set that passed and can be restored instead"),
       partTable("The earlier set", group.earlier)),
     // A set that is ready has nothing but warnings, which can wait.
     group.verdict === "ready" ? [steps, findings] : [findings, steps],
-    timeLine(group),
-    coverageList(group.parts, isOnly));
+    !group.isSeries && timeLine(group),
+    coverageList(group.isSeries ? group.toRestore.slice(-1) : group.parts, isOnly));
 }
 
 function showReport() {

@@ -1,4 +1,4 @@
-// Backups over time: a lane for each part, with the size of each archive as its height.
+// Backups over time: a lane for each part or series, with the size of each archive as its height.
 
 const HOUR = 36e5;
 const WIDTH = 1000;
@@ -14,21 +14,22 @@ function timeLine(group) {
   const times = lanes.flatMap(([, backups]) => backups.map((each) => each.time));
   if (times.length < 2) return undefined;
   const [first, last] = range(times);
-  // Backups of one night are no history.
-  if (last - first < 6 * HOUR) return undefined;
+  // The backups of a cluster's parts from one night are no history.
+  if (last - first < 6 * HOUR && !group.isSeries) return undefined;
   const margin = Math.max((last - first) * 0.03, HOUR / 2);
   const [from, to] = [first - margin, last + margin];
   const across = (time) => ((time - from) / (to - from)) * WIDTH;
   const labels = ticks(from, to).filter(([time]) => across(time) > 0.03 * WIDTH && across(time) < 0.97 * WIDTH);
 
   const bands = [
-    { kind: "band", name: "newest set", parts: report.sets ? group.parts.filter((part) => part.status !== "stale") : [] },
+    { kind: "band", name: "newest set", parts: report.sets && !group.isSeries ? group.parts.filter((part) => part.status !== "stale") : [] },
     { kind: "earlier", name: "earlier set that passed", parts: group.earlier },
+    { kind: "band", name: "backup to restore", parts: group.isSeries ? group.toRestore : [] },
   ].filter((band) => band.parts.some((part) => part.time !== undefined));
   const marks = [{ kind: "good", name: "passed" }, { kind: "bad", name: "failed" }, { kind: "unsure", name: "undecided" }];
   const caption = element("p", { class: "quiet small", "aria-hidden": "true" }, "Point at a mark to see its archive.");
   return element("section", {},
-    element("h3", {}, "Backups over time"),
+    element("h3", {}, group.isSeries ? "Size over time" : "Backups over time"),
     element("div", { class: "lanes" },
       lanes.map(([part, backups]) => lane(part, backups, bands, across, caption)),
       element("div", { class: "axis quiet small", "aria-hidden": "true" }, labels.map(([time, label]) => {

@@ -45,18 +45,19 @@ pub fn archive_record(report: &ArchiveReport, time: Option<Duration>) -> Archive
     ArchiveRecord { verdict: report.verdict(), seconds, ..record }
 }
 
-/// Whether `input` is a complete JSON report that any version of veritar wrote. The report may list either archives or
-/// series of backups.
+/// Whether `input` is a complete JSON report that any version of veritar wrote. The report may list archives, series
+/// of backups, or both.
 pub(crate) fn is_document(input: impl io::Read) -> bool {
     #[derive(Deserialize)]
     struct AnyDocument {
         tool: Tool,
         #[serde(rename = "verdict")]
         _verdict: IgnoredAny,
-        #[serde(rename = "archives", alias = "series")]
-        _archives: Vec<IgnoredAny>,
+        archives: Option<Vec<IgnoredAny>>,
+        series: Option<Vec<IgnoredAny>>,
     }
-    serde_json::from_reader(input).is_ok_and(|document: AnyDocument| document.tool.is_this())
+    let Ok(AnyDocument { tool, archives, series, .. }) = serde_json::from_reader(input) else { return false };
+    tool.is_this() && (archives.is_some() || series.is_some())
 }
 
 fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
@@ -77,6 +78,7 @@ fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
         content_checks: outcome
             .content_counts()
             .map(|counts| ContentChecks { checked: counts.checked, not_checked: counts.not_checked }),
+        databases: outcome.databases(),
         secrets: has_members.then(|| secrets(outcome)),
         blobs: outcome.blobs.clone(),
         accounts: outcome.totals.map(accounts),
@@ -93,8 +95,8 @@ fn compared(comparison: &Comparison) -> Compared {
 }
 
 fn layer(layer: &veritar_verify::Layer) -> Layer {
-    // The innermost layer has no integrity status. Its details are the counts of checked members, which the record
-    // has in a separate field.
+    // The innermost layer has no integrity status. Its details are the counts of checked members and the list of
+    // databases, which the record has in separate fields.
     let details: &[_] = if layer.integrity.is_some() { &layer.details } else { &[] };
     Layer {
         format: Cow::Borrowed(layer.format),

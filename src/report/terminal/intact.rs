@@ -16,7 +16,7 @@ use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Layer, Outcome};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
-use crate::text::{DIMMED, RESTORE_ADVICE, YELLOW, has_no_checksums, styled_verdict};
+use crate::text::{DIMMED, RESTORE_ADVICE, YELLOW, has_no_checksums, relies_on_receipt, styled_verdict};
 
 /// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
 const USUAL_WIDTH: usize = 80;
@@ -73,6 +73,9 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io
     ids.dedup();
     let mut results = vec![human_bytes(outcome.bytes)];
     results.push(if ids.is_empty() { "intact".to_owned() } else { format!("passes {}", ids.join(", ")) });
+    if relies_on_receipt(outcome) {
+        results.push("completeness not checked".to_owned());
+    }
     match warnings(outcome).len() {
         0 => {}
         count => results.push(counted(count, "warning")),

@@ -40,6 +40,8 @@ pub struct Record {
     is_directory_wide: bool,
     /// When the backup started according to a receipt, in seconds since 1970.
     backup_time: Option<i64>,
+    /// Whether the record is the receipt of an archive that `veritar backup command` has verified and published.
+    is_of_published_output: bool,
 }
 
 #[derive(Clone)]
@@ -135,6 +137,7 @@ impl Record {
             is_older: false,
             is_directory_wide: false,
             backup_time: None,
+            is_of_published_output: false,
         }
     }
 
@@ -225,6 +228,17 @@ impl Record {
         let has_same_digest = agrees == Some(true) && self.hashes().any();
         let backup_time = if has_same_digest { self.backup_time } else { None };
         (Comparison { with: with.clone(), agrees, meaning, backup_time }, findings)
+    }
+
+    /// Whether this is a receipt which shows that `veritar backup command` has verified and published the file with
+    /// these
+    /// `digests`. An equal size, or a digest that was not computed, proves nothing.
+    pub(crate) fn proves_publication(&self, digests: &Digests) -> bool {
+        let has_equal_digest = |recorded: &RecordedDigest| {
+            let has_equal_sha256 = recorded.sha256.is_some() && recorded.sha256 == digests.sha256;
+            has_equal_sha256 || (recorded.blake3.is_some() && recorded.blake3 == digests.blake3)
+        };
+        self.is_of_published_output && self.digests().iter().any(has_equal_digest)
     }
 
     fn compare_digests(&self, recorded: &[RecordedDigest], digests: &Digests, bytes: u64) -> RecordResult {

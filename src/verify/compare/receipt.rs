@@ -13,7 +13,9 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             // If the field `created` is missing, the parser fills in 0. That value means that the time is unknown.
             let created = receipt.created.as_second();
             let backup_time = if created > 0 { Some(created) } else { None };
-            Record { backup_time, ..Record::new(origin, digests(&receipt)) }
+            // The backup of any other product must match the rules of that product.
+            let is_of_published_output = receipt.product == "command" && receipt.has_passed();
+            Record { backup_time, is_of_published_output, ..Record::new(origin, digests(&receipt)) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a veritar receipt"))

@@ -14,9 +14,10 @@ use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
 
 use super::no_backup::{self, ZeroRun};
-use super::{ContentCounts, MemberResult};
+use super::{ContentCounts, MemberResult, databases};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
+use crate::document::Database;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::reader::{ArchiveReader, GzipDecoding};
@@ -190,13 +191,18 @@ impl InnerArchive {
         let read = read_opened(reader, options, secrets, None, MemberDigests::Discard)?;
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
+        let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();
         let outcome = read.conclude(options);
+        let database = match is_single_file {
+            true => only_file.map(|database| Database { is_packed: true, ..database }),
+            false => databases::from_inner_rules(&outcome.rules),
+        };
 
         let is_about_no_data = |finding: &Finding| [&code::TAR_NO_FILES, &code::TAR_NO_MEMBERS].contains(&finding.code);
         let has_data = !outcome.findings.iter().any(is_about_no_data);
         let not_checked = outcome.content_counts().map_or(0, |counts| counts.not_checked);
         let counts = ContentCounts { checked: 1, not_checked };
-        let mut result = MemberResult { has_data, is_encrypted, counts, ..MemberResult::default() };
+        let mut result = MemberResult { has_data, is_encrypted, counts, database, ..MemberResult::default() };
 
         // Each finding is dropped, or becomes a fault of the member: either damage, or a sign that files are missing.
         let mut damage = Vec::new();

@@ -10,6 +10,7 @@
 //! These checks do not depend on the rules. A rule can only add further checks to a member.
 
 mod counts;
+mod databases;
 mod feed;
 mod inner_archive;
 mod no_backup;
@@ -24,6 +25,7 @@ use veritar_io::zeros;
 use veritar_probe::{CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings};
 use veritar_probe::{damage_probe, database_log_probe};
 
+use crate::document::Database;
 use crate::verification::VerifyOptions;
 use feed::Feed;
 use inner_archive::{InnerArchive, InnerOptions, not_read};
@@ -31,6 +33,7 @@ use no_backup::ZeroRun;
 use secrets::MemberSecrets;
 
 pub use counts::ContentCounts;
+pub(crate) use databases::DatabaseList;
 
 /// The result for one member.
 #[derive(Default)]
@@ -45,6 +48,8 @@ pub(crate) struct MemberResult {
     pub(crate) is_encrypted: bool,
     /// The first decoded bytes of the member, if a probe asked for them and its layers are intact.
     pub(crate) decoded_start: Option<Vec<u8>>,
+    /// The description of a member that is a dump or a database.
+    pub(crate) database: Option<Database>,
 }
 
 impl MemberResult {
@@ -194,6 +199,7 @@ impl<'s> ContentCheck<'s> {
             CheckState::Probing(probe, file) => {
                 let content = CheckedContent { file, result: Arc::new(probe.finish()), incomplete: Vec::new() };
                 Some(MemberResult {
+                    database: file.and_then(|file| databases::from_probe(file, &content.result)),
                     content: Some(content),
                     counts: ContentCounts::CHECKED,
                     ..MemberResult::with_data()

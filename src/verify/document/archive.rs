@@ -2,8 +2,8 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 //!
-//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An *audit* checks whether a cluster
-//! can be restored from its backups, and a *rehearsal* tries that restore.
+//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An *audit* checks whether
+//! backups can be restored, and a *rehearsal* tries that restore.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::code::Severity;
 
-use super::{Overall, RegistryBlobs, TextOrBytes};
+use super::{Database, Overall, RegistryBlobs, TextOrBytes};
 
 /// One archive. If it could not be read, only `source`, `verdict` and `error` are meaningful.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -66,6 +66,10 @@ pub struct ArchiveRecord {
     /// How many members had their content checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content_checks: Option<ContentChecks>,
+    /// The members that are dumps or databases, up to 50 of each kind. They are not listed for the backup of a product
+    /// that restores its databases itself.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<Database>,
     /// The private keys and tokens in the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<Secrets>,
@@ -336,6 +340,9 @@ pub struct ReceiptSummary {
     /// Whether the series was ended with `veritar series --end`, so that no newer backups are expected.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ended: bool,
+    /// The usual size of the content in this series. Only present if this backup has less than half of that size.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shrank_from: Option<u64>,
 }
 
 impl ReceiptSummary {

@@ -7,6 +7,7 @@
 mod archive;
 mod archive_origin;
 mod blobs;
+mod database;
 mod extraction;
 mod lineage;
 mod listing;
@@ -33,10 +34,12 @@ pub use archive::{
 };
 pub(crate) use blobs::digest_prefix;
 pub use blobs::{Blob, RegistryBlobs, TaggedImage};
+pub use database::{Database, DatabaseKind};
 pub use extraction::{ExtractionReport, ExtractionStatus, SalvageReport};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use listing::MemberLine;
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
+pub use receipt_sizes::{is_much_smaller, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{RehearsalReport, RehearsedArchive, Restored, Step};
 pub use repair::{MemberCondition, RepairGap, RepairMethod, RepairReport, RepairStatus, RepairedMember};

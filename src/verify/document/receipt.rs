@@ -369,8 +369,9 @@ impl Receipt {
 impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
+        let shrank_from = receipt.usual_size_if_shrunk();
         let Receipt { product, family, sequence, created, bytes, .. } = receipt;
-        Self { product, series: family, sequence, created, bytes, facts, ended: false }
+        Self { product, series: family, sequence, created, bytes, facts, ended: false, shrank_from }
     }
 }
 

@@ -9,6 +9,19 @@ use super::{Receipt, VerifiedBytes};
 /// The number of earlier backups that show what size is usual.
 const MAX_COMPARED: usize = 9;
 
+/// Returns the median of the last sizes in `earlier`, which lists the oldest backup first.
+pub fn usual_size(earlier: &[u64]) -> Option<u64> {
+    let mut sizes: Vec<u64> = earlier.iter().rev().take(MAX_COMPARED).copied().collect();
+    sizes.sort_unstable();
+    let middle = sizes.len().checked_sub(1)? / 2;
+    sizes.get(middle).copied()
+}
+
+/// Whether data of this `size` counts as having shrunk from the `usual` size.
+pub fn is_much_smaller(size: u64, usual: u64) -> bool {
+    size < usual / 2
+}
+
 impl Receipt {
     /// Copies the sizes of the last good backups into this receipt. `series` lists the oldest receipt first.
     pub fn inherit_sizes(&mut self, series: &[Receipt]) {
@@ -33,11 +46,8 @@ impl Receipt {
 
     /// Returns the median size of the earlier backups, if this backup is less than half that size.
     pub fn usual_size_if_shrunk(&self) -> Option<u64> {
-        let mut sizes = self.earlier_content_bytes.clone();
-        sizes.sort_unstable();
-        let middle = sizes.len().checked_sub(1)? / 2;
-        let usual = *sizes.get(middle)?;
-        let has_shrunk = self.has_steady_size() && self.content_size()? < usual / 2;
+        let usual = usual_size(&self.earlier_content_bytes)?;
+        let has_shrunk = self.has_steady_size() && is_much_smaller(self.content_size()?, usual);
         has_shrunk.then_some(usual)
     }
 

@@ -1,7 +1,8 @@
-//! Audits of the backups of a cluster, their restore steps, and rehearsals.
+//! Audits of clusters and of other series of backups, their restore steps, and rehearsals.
 
 mod histories;
 mod images;
+mod ordinary;
 mod packed;
 mod readiness;
 mod rehearsals;

@@ -136,16 +136,17 @@ fn jobs_use_the_current_names_of_options() {
 }
 
 #[test]
-fn other_backups_are_referred_to_verify() {
+fn other_backups_decide_the_verdict_only_without_a_cluster() {
     let directory = directory_with(&[("good/shop.sql.gz", "shop.sql.gz")]);
     let (exit, report, _) = audit(&directory, &[]);
 
-    assert_eq!(exit, 3);
-    assert!(report.contains(&format!("veritar verify {} --max-age ", directory.path().display())), "{report}");
+    assert_eq!(exit, 0);
+    assert!(report.contains("psql"), "{report}");
     assert_eq!(report.lines().next(), report.lines().last());
 
     std::fs::copy(at("good/swarm.tgz"), directory.path().join("swarm.tgz")).unwrap();
-    assert!(!audit(&directory, &[]).1.contains("--max-age"));
+    let (_, report, _) = audit(&directory, &[]);
+    assert!(report.contains("shop.sql.gz") && report.contains("--all-series") && !report.contains("psql"), "{report}");
 }
 
 #[test]

@@ -402,7 +402,14 @@ fn audits_are_valid() {
         let (_, out, _) = run(&[&["audit", "--format", "json"], archives].concat());
         serde_json::from_str(&out).unwrap()
     };
-    let values = [audit(&[&swarm]), audit(&[&swarm, &images]), audit(&[corpus().join("passphrase").to_str().unwrap()])];
+    let dump = good("shop.sql.gz");
+    let values = [
+        audit(&[&dump]),
+        audit(&[&swarm, &dump]),
+        audit(&[&swarm]),
+        audit(&[&swarm, &images]),
+        audit(&[corpus().join("passphrase").to_str().unwrap()]),
+    ];
     let schema = audit_schema();
     for (value, error) in values.iter().zip(validate_all("audits_are_valid", &schema, &values)) {
         assert_eq!(error, None, "{value:#}");

@@ -29,7 +29,7 @@ use veritar_verify::document::ArchiveRecord;
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::PartName;
-use crate::cli::args::secrets::restore_options;
+use crate::cli::args::secrets::{restore_options, typed_secret_options};
 use crate::cli::args::{CheckArgs, ReadArgs, options};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
@@ -148,6 +148,14 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
     let (audited, records) = audit_archives(args)?;
     let set = match &audited.sets[..] {
         [set] => set,
+        [] if !audited.series.counted().is_empty() => {
+            output::print_error("`veritar restore` only restores Docker clusters, and found no backup of one");
+            output::print_note_verbatim(&format!(
+                "to get the restore steps for these backups: {}",
+                audit_command(args)
+            ));
+            return Ok(ControlFlow::Break(Exit::Inconclusive));
+        }
         sets => {
             print_audit(&audited, &records);
             if sets.is_empty() {
@@ -231,7 +239,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
 }
 
 fn print_audit(audited: &Audit, records: &[ArchiveRecord]) {
-    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: false, directory: None };
+    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: false };
     output::print_report(|out| {
         write_audit_with(out, audited, records, options)?;
         writeln!(out)
@@ -297,6 +305,13 @@ fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<
         "step {number} failed ({status}); fix the cause, then run `veritar restore` to continue with this step"
     ));
     Ok(ControlFlow::Break(Exit::Fail))
+}
+
+/// Returns the command that audits the same archives.
+fn audit_command(args: &RestoreArgs) -> String {
+    let paths: Vec<String> = args.paths.iter().map(|path| shell_quoted(&path.name())).collect();
+    let command = format!("veritar audit {} {}", paths.join(" "), typed_secret_options(&args.reading.keys));
+    command.trim_end().to_owned()
 }
 
 /// Returns the command that continues the restore.

@@ -1,0 +1,421 @@
+//! Checks whether the newest backup of a series can be restored, and chooses the archives to restore.
+//!
+//! A series is only ready if each of the checks has returned its piece of the [`Evidence`]. A check that cannot do so
+//! reports an error instead.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use veritar_backup::CLOCK_TOLERANCE;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, counted, human_bytes, human_duration, shell_quoted};
+use veritar_verify::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
+
+use super::Series;
+use super::backup::{self, Backup, Condition, TimeSource};
+use super::cluster_signs::ClusterSign;
+use super::grouping::Group;
+use super::schedule::Schedule;
+use super::trends::{self, Decline, PERCENT};
+use crate::assessment::{AuditOptions, Readiness};
+use crate::checks::{MAX_REPEATED, repeated};
+
+/// A message names at most this many days without a backup.
+const MAX_NAMED_DAYS: usize = 5;
+
+/// The newest archive, and the archives that it builds on, were read completely and have no damage.
+struct Intact;
+
+/// The time of the newest backup is known, and is within the limit if there is one.
+struct Recent;
+
+/// The newest backup was compared with all that is known about earlier ones, and is not much smaller.
+struct UsualSize;
+
+/// Nothing suggests that the series is meant to back up a cluster.
+struct Ordinary;
+
+/// Everything that must be known about a series that is ready.
+struct Evidence(Intact, Recent, UsualSize, Ordinary);
+
+/// Checks a series. Returns `None` for one that has ended long ago and has no archives left.
+pub(super) fn check_series(
+    group: &Group<'_>,
+    sign: Option<ClusterSign>,
+    records: &[ArchiveRecord],
+    options: &AuditOptions,
+) -> Option<Series> {
+    let backups = backup::oldest_first(group, options);
+    let past: Vec<&Backup> = backups.iter().filter(|backup| !is_in_future(backup, options)).collect();
+    let schedule = Schedule::of(&past);
+    let mut checks = Checks::new(&group.name, &backups, schedule.as_ref(), records, options);
+
+    let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
+        Some((position, newest)) => checks.check_newest(position, newest, sign),
+        None => {
+            checks.report_vanished()?;
+            None
+        }
+    };
+    let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
+    let verdict = if evidence.is_some() { by_findings } else { by_findings.max(Readiness::Undecided) };
+
+    Some(Series {
+        name: group.name.clone(),
+        label: group.label.clone(),
+        verdict,
+        // The steps for ordinary files would not restore a cluster.
+        to_restore: if matches!(sign, Some(ClusterSign::Proof(_))) { Vec::new() } else { checks.choose_restore() },
+        interval_days: schedule.as_ref().and_then(Schedule::interval_days),
+        max_age: checks.max_age(),
+        findings: checks.findings,
+        backups,
+    })
+}
+
+fn is_in_future(backup: &Backup, options: &AuditOptions) -> bool {
+    backup.start().is_some_and(|start| start.duration_since(options.restore_time) > CLOCK_TOLERANCE)
+}
+
+fn finding(code: &'static Code, message: String) -> Finding {
+    Finding::new(code, Location::whole(), message)
+}
+
+/// Replaces the texts of a finding whose code also serves for clusters.
+fn explained(finding: Finding, why: &str, fix: &str) -> Finding {
+    Finding { why: Some(why.to_owned()), fix: Some(fix.to_owned()), ..finding }
+}
+
+/// The reason why an incremental backup cannot be restored.
+enum BrokenChain<'a> {
+    NoFullBackup,
+    Link(&'a Backup),
+}
+
+/// Collects the findings about one series.
+struct Checks<'a> {
+    name: &'a str,
+    /// All backups, oldest first. Other fields refer to them by position.
+    backups: &'a [Backup],
+    schedule: Option<&'a Schedule>,
+    records: &'a [ArchiveRecord],
+    options: &'a AuditOptions,
+    /// The full backups that are much smaller than usual.
+    shrunk: BTreeMap<usize, Decline>,
+    /// See [`trends::Trend::settled`].
+    shrank_long_ago: Option<Decline>,
+    findings: Vec<Finding>,
+}
+
+impl<'a> Checks<'a> {
+    fn new(
+        name: &'a str,
+        backups: &'a [Backup],
+        schedule: Option<&'a Schedule>,
+        records: &'a [ArchiveRecord],
+        options: &'a AuditOptions,
+    ) -> Self {
+        let sizes = trends::sizes(backups);
+        let mut shrunk = sizes.declines;
+        shrunk.extend(trends::file_size_of_first(backups));
+        Self { name, backups, schedule, records, options, shrunk, shrank_long_ago: sizes.settled, findings: Vec::new() }
+    }
+
+    fn record(&self, backup: &Backup) -> Option<&'a ArchiveRecord> {
+        self.records.get(backup.record?)
+    }
+
+    /// Adds a finding with the severity that the user has set for it. Returns whether it is less than an error.
+    fn add(&mut self, finding: Finding) -> bool {
+        let finding = self.options.severities.apply(finding);
+        let is_accepted = finding.severity < Severity::Error;
+        self.findings.push(finding);
+        is_accepted
+    }
+
+    /// Adds an error that the user cannot lower. Returns `None`, because such an error never comes with evidence.
+    fn refuse<T>(&mut self, finding: Finding) -> Option<T> {
+        self.findings.push(finding.with_severity(Severity::Error));
+        None
+    }
+
+    fn check_newest(&mut self, position: usize, newest: &Backup, sign: Option<ClusterSign>) -> Option<Evidence> {
+        let ordinary = self.check_not_cluster(sign);
+        let intact = self.check_condition(position, newest);
+        let size = self.check_size(position);
+        let recent = self.check_age(newest);
+        self.report_unreadable(position);
+        self.check_rehearsals(newest);
+
+        if recent.is_some() {
+            self.report_missed();
+        }
+        if newest.condition == Condition::Intact
+            && let Some(record) = self.record(newest)
+        {
+            self.check_compression(position, newest, record);
+            self.repeat_warnings(newest, record);
+        }
+        Some(Evidence(intact?, recent?, size?, ordinary?))
+    }
+
+    fn check_not_cluster(&mut self, sign: Option<ClusterSign>) -> Option<Ordinary> {
+        const FIX: &str = "Check which directory the backup job archives.";
+        let (subject, part, fix) = match sign {
+            None => return Some(Ordinary),
+            Some(ClusterSign::Proof(part)) => {
+                ("a receipt or another archive of the series shows", part, FIX.to_owned())
+            }
+            Some(ClusterSign::Name(part)) => {
+                let option = format!("--not-cluster {}", shell_quoted(self.name));
+                ("the name suggests", part, format!("{FIX} If these are not the backups of a cluster, add `{option}`."))
+            }
+        };
+        let message = format!(
+            "{subject} that this is the `{}` part of a cluster, but the content is not such a backup",
+            part.as_str()
+        );
+        let why = "A backup of the wrong directory is intact, but the cluster cannot be restored from it.";
+        self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, &fix))
+    }
+
+    fn check_condition(&mut self, position: usize, newest: &Backup) -> Option<Intact> {
+        let name = newest.name();
+        let (subject, bad) = match self.chain(position) {
+            Ok(_) => return Some(Intact),
+            Err(BrokenChain::Link(link)) if link.path == newest.path => (name, link),
+            Err(BrokenChain::Link(link)) => (format!("{name} is incremental and needs {}, which", link.name()), link),
+            Err(BrokenChain::NoFullBackup) => {
+                let message = format!("{name} is incremental, but no full backup was found before it");
+                let why = "An incremental backup contains only the files that have changed.";
+                let fix = "Add the directory with the full backup to the command, or make a full backup.";
+                return self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, fix));
+            }
+        };
+        self.refuse(match &bad.condition {
+            Condition::Failed(problem) => Finding {
+                fix: problem.fix.clone().filter(|_| bad.record.is_none()),
+                ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} does not pass: {}", problem.reason))
+            },
+            Condition::Unchecked(problem) => Finding {
+                fix: problem.fix.clone(),
+                ..finding(&code::AUDIT_NEWEST_UNCHECKED, format!("{subject} could not be checked: {}", problem.reason))
+            },
+            Condition::Intact => finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} was deleted")),
+        })
+    }
+
+    /// Returns the position of the last full backup up to `position`, if it and all later backups up to there are
+    /// intact.
+    fn chain(&self, position: usize) -> Result<usize, BrokenChain<'a>> {
+        for (position, backup) in self.backups.iter().enumerate().take(position + 1).rev() {
+            if backup.is_deleted || backup.condition != Condition::Intact {
+                return Err(BrokenChain::Link(backup));
+            }
+            if !backup.is_incremental {
+                return Ok(position);
+            }
+        }
+        Err(BrokenChain::NoFullBackup)
+    }
+
+    /// Returns the size of a full backup and the usual size, if it is much smaller.
+    fn shrinkage(&self, position: usize) -> Option<(u64, u64)> {
+        if let Some(decline) = self.shrunk.get(&position) {
+            return Some((decline.value, decline.usual));
+        }
+        // The receipt also knows the sizes of the backups that retention has deleted.
+        let backup = self.backups.get(position)?;
+        backup.content_bytes.zip(self.record(backup)?.receipt.as_ref()?.shrank_from)
+    }
+
+    /// Checks the size of the newest full backup. Without an intact one, [`Self::check_condition`] has reported an
+    /// error.
+    fn check_size(&mut self, newest: usize) -> Option<UsualSize> {
+        let position = self.chain(newest).ok()?;
+        let full = self.backups.get(position)?;
+        let compare =
+            |size, usual| format!("{} has {} of data, usually {}", full.name(), human_bytes(size), human_bytes(usual));
+        if let Some((size, usual)) = self.shrinkage(position) {
+            return self.add(finding(&code::AUDIT_NEWEST_SHRUNK, compare(size, usual))).then_some(UsualSize);
+        }
+
+        let size = full.content_bytes?;
+        if let Some(decline) = self.shrank_long_ago.filter(|decline| is_much_smaller(size, decline.usual))
+            && let Some(larger) = self.backups.get(decline.last_usual).filter(|larger| !larger.is_deleted)
+        {
+            let message = format!("{} up to {}", compare(size, decline.usual), larger.name());
+            self.add(finding(&code::AUDIT_SHRUNK, message));
+        }
+        Some(UsualSize)
+    }
+
+    fn max_age(&self) -> Option<SignedDuration> {
+        self.options.max_age.or(self.schedule.map(Schedule::max_age))
+    }
+
+    fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
+        const DATE_IT: &str = "Put the date into the file names, as in `shop-2026-12-21.tar.gz`.";
+        let name = newest.name();
+        let time_unknown = |message, fix| {
+            explained(finding(&code::AUDIT_TIME_UNKNOWN, message), "veritar cannot tell how recent the backup is.", fix)
+        };
+        let time = if self.options.max_age.is_some() { newest.cautious_time() } else { newest.time };
+        let Some(time) = time else {
+            // An archive that could not be read already has an error, which also explains the missing time.
+            if newest.condition != Condition::Intact {
+                return None;
+            }
+            return self.refuse(time_unknown(format!("the time at which {name} was made is unknown"), DATE_IT));
+        };
+        if is_in_future(newest, self.options) {
+            let fix =
+                "Check the clocks of this machine and of the machine that made the backup. Then rename the archive.";
+            return self.refuse(time_unknown(format!("{name} is dated in the future"), fix));
+        }
+        if backup::were_copied(self.backups) {
+            let message = format!("{name} may not be the newest backup, because the files have almost the same time");
+            self.add(time_unknown(message, DATE_IT));
+        }
+
+        let age = self.options.restore_time.duration_since(time.end);
+        let Some(max_age) = self.max_age().filter(|max_age| age > *max_age) else { return Some(Recent) };
+        let subject = if time.source == TimeSource::Member { format!("the newest member of {name}") } else { name };
+        let origin = if self.options.max_age.is_some() { "--max-age" } else { "the schedule of the series" };
+        let (age, max_age) = (human_duration(age.as_secs()), human_duration(max_age.as_secs()));
+        let mut too_old =
+            finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {max_age}"));
+        too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, self.how_to_ignore()));
+        self.add(too_old).then_some(Recent)
+    }
+
+    fn how_to_ignore(&self) -> String {
+        format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(self.name))
+    }
+
+    /// Reports a series whose archives were all deleted. Returns `None` if it had stopped anyway, or was never
+    /// repeated.
+    fn report_vanished(&mut self) -> Option<()> {
+        let last = self.backups.last()?;
+        let age = self.options.restore_time.duration_since(last.time?.end);
+        if age > self.schedule?.max_age() {
+            return None;
+        }
+        let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
+        let fix = format!("Find out who has deleted or moved the archives. {}", self.how_to_ignore());
+        self.findings.push(
+            explained(finding(&code::AUDIT_MISSED, message), "Nothing is left to restore.", &fix)
+                .with_severity(Severity::Error),
+        );
+        Some(())
+    }
+
+    /// Reports older archives that could not be read at all.
+    fn report_unreadable(&mut self, newest: usize) {
+        let older = self.backups.iter().take(newest).filter(|backup| !backup.is_deleted);
+        let unreadable = older.filter_map(|backup| Some((backup, self.record(backup)?.error.as_ref()?)));
+        let unreadable: Vec<(&Backup, &String)> = unreadable.collect();
+        if let Some((backup, error)) = unreadable.first() {
+            let count = counted(unreadable.len(), "other archive");
+            let message = format!("{count} could not be read, such as {}: {error}", backup.name());
+            let why = "veritar cannot compare the newest backup with an archive that it has not read.";
+            let unread =
+                explained(finding(&code::AUDIT_PART_UNREADABLE, message), why, code::AUDIT_PART_UNREADABLE.fix);
+            self.findings.push(unread);
+        }
+    }
+
+    fn report_missed(&mut self) {
+        let missed = self.schedule.map(|schedule| schedule.missed(self.options.restore_time)).unwrap_or_default();
+        if missed.is_empty() {
+            return;
+        }
+        let day = |time: &Timestamp| time.strftime("%Y-%m-%d").to_string();
+        let days: Vec<String> = missed.iter().take(MAX_NAMED_DAYS).map(day).collect();
+        let more = missed.len().saturating_sub(MAX_NAMED_DAYS);
+        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        self.add(finding(&code::AUDIT_MISSED, format!("no backup was made on {}{more}", days.join(", "))));
+    }
+
+    fn check_compression(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {
+        let ratios = trends::ratios(self.backups, record, self.records);
+        // Small incremental backups have no ratio, so the decline may be that of an earlier link in the chain.
+        let first = self.chain(position).unwrap_or(position);
+        let Some((found_in, decline)) = ratios.declines.range(first..=position).next_back() else { return };
+        let name = self.backups.get(*found_in).unwrap_or(newest).name();
+        let ratio = |percent: u64| format!("{}.{}:1", percent / PERCENT, percent % PERCENT / 10);
+        let last_usual = self.backups.get(decline.last_usual).filter(|backup| !backup.is_deleted);
+        let last_usual =
+            last_usual.map(|backup| format!("; the last usual backup is {}", backup.name())).unwrap_or_default();
+        let message =
+            format!("{name} is compressed {}, usually {}{last_usual}", ratio(decline.value), ratio(decline.usual));
+        self.add(finding(&code::AUDIT_INCOMPRESSIBLE, message));
+    }
+
+    fn rehearsal(&self, backup: &Backup) -> Option<&'a LastRehearsal> {
+        self.record(backup)?.rehearsed.as_ref()
+    }
+
+    fn has_failed_rehearsal(&self, backup: &Backup) -> bool {
+        self.rehearsal(backup).is_some_and(|rehearsal| rehearsal.verdict != Overall::Pass)
+    }
+
+    /// Checks the rehearsal of the newest archive, and the most recent rehearsal of any archive.
+    fn check_rehearsals(&mut self, newest: &Backup) {
+        let failure = |backup: &Backup, rehearsal: &LastRehearsal| {
+            let date = rehearsal.started.strftime("%Y-%m-%d");
+            finding(&code::AUDIT_REHEARSAL_FAILED, format!("the rehearsal of {} on {date} failed", backup.name()))
+        };
+        if let Some(rehearsal) = self.rehearsal(newest).filter(|_| self.has_failed_rehearsal(newest)) {
+            self.add(failure(newest, rehearsal));
+            return;
+        }
+
+        let rehearsed = self.backups.iter().filter_map(|backup| Some((backup, self.rehearsal(backup)?)));
+        let Some((backup, last)) = rehearsed.max_by_key(|(_, rehearsal)| rehearsal.started) else {
+            if self.options.max_rehearsal_age.is_some() {
+                self.add(finding(&code::AUDIT_NOT_REHEARSED, "no backup was restored in a rehearsal".to_owned()));
+            }
+            return;
+        };
+        let age = self.options.restore_time.duration_since(last.started);
+        if last.verdict != Overall::Pass {
+            let why = Some("The backup that would be restored now may have the same defect.".to_owned());
+            self.add(Finding { why, ..failure(backup, last).with_severity(Severity::Warning) });
+        } else if self.options.max_rehearsal_age.is_some_and(|max_age| age > max_age) {
+            let message = format!("the last rehearsal was {} ago", human_duration(age.as_secs()));
+            self.add(finding(&code::AUDIT_REHEARSAL_OLD, message));
+        }
+    }
+
+    /// Copies the warnings about the newest archive, and says if no rules have checked that it is complete.
+    fn repeat_warnings(&mut self, newest: &Backup, record: &ArchiveRecord) {
+        let name = newest.name();
+        let warnings = record.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+        // The audit has already checked what the warning about an incremental archive asks for.
+        let warnings = warnings.take(MAX_REPEATED).filter(|finding| finding.code != code::TAR_INCREMENTAL.id);
+        self.findings.extend(warnings.map(|warning| repeated(warning, &name)));
+
+        if record.rules.iter().all(|rules| rules.product == "any") {
+            let message = "completeness was not checked, because no rules match this backup".to_owned();
+            self.add(finding(&code::AUDIT_COMPLETENESS_UNKNOWN, message));
+        }
+    }
+
+    /// Returns the positions of the archives that restore the newest good backup.
+    fn choose_restore(&self) -> Vec<usize> {
+        let is_error = |code| self.options.severities.get(code).is_none_or(|severity| severity == Severity::Error);
+        let mut best_with_doubt = None;
+        for (position, backup) in self.backups.iter().enumerate().rev() {
+            let Ok(full) = self.chain(position) else { continue };
+            let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && self.shrinkage(full).is_some();
+            let has_failed = is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
+            if !has_shrunk && !has_failed && !is_in_future(backup, self.options) {
+                return (full..=position).collect();
+            }
+            best_with_doubt.get_or_insert(full..=position);
+        }
+        // After a disaster, a doubtful backup is better than none. The findings say what is wrong with it.
+        best_with_doubt.into_iter().flatten().collect()
+    }
+}

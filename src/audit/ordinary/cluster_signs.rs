@@ -1,0 +1,47 @@
+//! Finds out whether a series is meant to be the backup of a cluster.
+//!
+//! A `ucp-2026-12-01.tar.gz` that holds the wrong directory is intact, recent and of the usual size. It must still not
+//! count as ready, because UCP cannot be restored from it.
+
+use veritar_core::{base_name_str, parent_path_str};
+
+use super::grouping::{File, Group};
+use crate::assessment::PartKind;
+use crate::names::directory_words;
+
+/// The reason to believe that a series backs up a part of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ClusterSign {
+    /// A name has a word such as `ucp` or `images`, which may also mean something else.
+    Name(PartKind),
+    /// An archive matches the rules of the part, or a receipt names its product.
+    Proof(PartKind),
+}
+
+/// Returns the strongest sign among the files of a series.
+pub(super) fn find(group: &Group<'_>) -> Option<ClusterSign> {
+    let sign = |file| proof(file).map(ClusterSign::Proof).or_else(|| named_part(file).map(ClusterSign::Name));
+    group.members.iter().filter_map(|member| sign(member.file)).max()
+}
+
+fn proof(file: File<'_>) -> Option<PartKind> {
+    let record = file.record()?;
+    let by_rules = record.rules.iter().find_map(|rules| PartKind::of_product(&rules.product));
+    by_rules.or_else(|| PartKind::of_file_name(&record.receipt.as_ref()?.product))
+}
+
+fn named_part(file: File<'_>) -> Option<PartKind> {
+    let name = base_name_str(file.path());
+    // `veritar backup` puts the host into the name. A host such as `swarm-1` says nothing about what was backed up.
+    let name = match file.record().and_then(|record| record.recorded("host")) {
+        Some(host) => name.replacen(&format!("-{host}-"), "-", 1),
+        None => name.to_owned(),
+    };
+    if directory_words(&name).next().is_some() {
+        return PartKind::of_file_name(&name);
+    }
+
+    // A name such as `2026-12-01.tar.gz` says nothing, so the nearest directory with a meaningful name decides.
+    let mut directories = parent_path_str(file.path()).rsplit('/');
+    PartKind::of_file_name(directories.find(|directory| directory_words(directory).next().is_some())?)
+}

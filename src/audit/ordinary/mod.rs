@@ -1,0 +1,283 @@
+//! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
+//!
+//! ```text
+//! records ──► grouping ──► cluster_signs ──► backup ──┬─► schedule ──┬─► checks ──► text, json
+//!                                                     └─► trends ────┘
+//! ```
+//! A *series* is the recurring backups of one thing. A *record* is the JSON report on a verified archive, and is
+//! referred to by its index.
+
+mod backup;
+mod checks;
+mod cluster_signs;
+mod grouping;
+mod json;
+mod schedule;
+mod text;
+mod trends;
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, human_duration};
+use veritar_verify::document::{ArchiveRecord, Overall};
+
+use crate::assessment::{AuditOptions, Readiness};
+use crate::record::AuditedArchive as _;
+use crate::restore::PlannedRestoreStep;
+use backup::{Backup, Condition};
+use cluster_signs::ClusterSign;
+use grouping::Group;
+
+pub(crate) use json::SeriesDocument;
+pub(crate) use text::write_series;
+
+/// The options of an audit that only apply to series.
+#[derive(Debug, Clone, Default)]
+pub struct SeriesOptions {
+    /// Whether the series count for the verdict even if the audit is about a cluster.
+    pub counts_all: bool,
+    /// The names of the series to leave out.
+    pub ignored: Vec<String>,
+    /// The names of the series that are not the backups of a cluster, although their file names suggest that.
+    pub not_clusters: Vec<String>,
+    /// The files that were found but not verified. Each may be what a failed backup has left.
+    pub skipped: Vec<SkippedFile>,
+    /// The options with which the restore steps decrypt archives. If this is empty, veritar asks for the passphrase.
+    pub secret_options: String,
+}
+
+/// A file that was not verified, because `veritar backup` has rejected it or because it does not look like a backup.
+#[derive(Debug, Clone)]
+pub struct SkippedFile {
+    /// The name of the file, spelled like the `source` of a record.
+    pub path: String,
+    /// When the file was last modified.
+    pub modified: Option<Timestamp>,
+    /// The size of the file.
+    pub bytes: u64,
+}
+
+/// The part of an audit that is about series.
+#[derive(Debug, Default)]
+pub struct SeriesAudit {
+    /// The series that were checked, in the order of their names.
+    pub listed: Vec<Series>,
+    /// Whether the listed series count for the verdict of the audit.
+    pub are_counted: bool,
+    /// The names in [`SeriesOptions`] that match no series.
+    pub unknown_names: Vec<String>,
+    /// The names of the series that were not checked, each with the reason.
+    left_out: Vec<(String, &'static str)>,
+    /// The series whose unreadable archives were taken for a cluster, although only their names suggest one.
+    guessed_clusters: Vec<String>,
+    /// The record indexes of the counted archives that pass although no rules match them.
+    accepted: BTreeSet<usize>,
+}
+
+impl SeriesAudit {
+    /// Returns the series that count for the verdict.
+    pub fn counted(&self) -> &[Series] {
+        if self.are_counted { &self.listed } else { &[] }
+    }
+
+    /// Returns the verdict that the audit gives the record at `index`.
+    pub fn verdict_of(&self, index: usize, record: &ArchiveRecord) -> Overall {
+        if self.accepted.contains(&index) { Overall::Pass } else { record.verdict }
+    }
+
+    /// Returns the record at `index` as reports show it. An archive of a series needs no rules to pass.
+    pub fn as_reported(&self, index: usize, mut record: ArchiveRecord) -> ArchiveRecord {
+        if self.accepted.contains(&index) {
+            record.verdict = Overall::Pass;
+            for finding in record.findings.iter_mut().filter(|finding| finding.code == code::RULES_NONE.id) {
+                finding.severity = Severity::Info;
+            }
+        }
+        record
+    }
+
+    /// Whether a counted series has a warning that someone should see even if the audit is ready.
+    pub fn needs_attention(&self) -> bool {
+        let mut findings = self.counted().iter().flat_map(|series| &series.findings);
+        findings.any(|finding| {
+            let is_alarming = [&code::AUDIT_MISSED, &code::AUDIT_INCOMPRESSIBLE].contains(&finding.code);
+            is_alarming && finding.severity > Severity::Info
+        })
+    }
+
+    pub(crate) fn left_out(&self) -> impl Iterator<Item = &str> {
+        self.left_out.iter().map(|(name, _)| &**name)
+    }
+}
+
+/// The result for one series.
+#[derive(Debug)]
+pub struct Series {
+    /// The name of the series in its receipts, or else the name of its files with `*` in place of the date.
+    pub name: String,
+    /// Whether the newest backup can be restored.
+    pub verdict: Readiness,
+    /// The findings about the series, such as a missing backup.
+    pub findings: Vec<Finding>,
+    /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
+    label: String,
+    /// All backups, including deleted ones, oldest first.
+    backups: Vec<Backup>,
+    /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
+    to_restore: Vec<usize>,
+    /// The usual number of days between two backups, if they follow a schedule.
+    interval_days: Option<i64>,
+    /// The age that the newest backup may have, or `None` if its age was not checked.
+    max_age: Option<SignedDuration>,
+}
+
+impl Series {
+    /// Returns the record indexes of the newest archive and of the archives to restore.
+    pub fn selected(&self) -> BTreeSet<usize> {
+        self.newest().into_iter().chain(self.restored()).filter_map(|backup| backup.record).collect()
+    }
+
+    /// Presents the series as an archive with the findings of the audit, for report formats that know only archives.
+    pub fn as_record(&self) -> ArchiveRecord {
+        ArchiveRecord {
+            source: format!("series {}", self.name),
+            verdict: self.verdict.into(),
+            findings: self.findings.iter().map(Into::into).collect(),
+            // Monitoring alerts on this time, so it must be that of a backup which can be restored.
+            made: self.restored().last().and_then(Backup::start),
+            bytes: self.newest().map_or(0, |newest| newest.bytes),
+            ..ArchiveRecord::default()
+        }
+    }
+
+    fn existing(&self) -> impl DoubleEndedIterator<Item = &Backup> {
+        self.backups.iter().filter(|backup| !backup.is_deleted)
+    }
+
+    fn newest(&self) -> Option<&Backup> {
+        self.existing().next_back()
+    }
+
+    fn restored(&self) -> impl Iterator<Item = &Backup> {
+        self.to_restore.iter().filter_map(|position| self.backups.get(*position))
+    }
+
+    /// Returns the archive that a restore uses in place of the newest one, if it cannot use that.
+    fn fallback(&self) -> Option<&Backup> {
+        self.restored().last().filter(|restored| self.newest().is_some_and(|newest| newest.path != restored.path))
+    }
+
+    /// Returns the longest time for which a restore at `now` can lose changes.
+    fn lost_time(&self, now: Timestamp) -> Option<SignedDuration> {
+        let start = self.restored().last()?.start()?;
+        Some(now.duration_since(start)).filter(|lost| !lost.is_negative())
+    }
+
+    /// Describes what a restore at `now` loses. Returns `None` if the series is ready, or if that cannot be said.
+    fn loss(&self, now: Timestamp) -> Option<String> {
+        let Some(restored) = self.restored().last() else {
+            let is_certain = self.existing().all(|backup| !matches!(backup.condition, Condition::Unchecked(_)));
+            return is_certain.then(|| "everything, because no backup can be restored".to_owned());
+        };
+        if self.verdict == Readiness::Ready {
+            return None;
+        }
+        let lost = self.lost_time(now).filter(|lost| lost.as_mins() > 0);
+        let length = lost.map(|lost| format!(" (up to {})", human_duration(lost.as_secs()))).unwrap_or_default();
+        Some(format!("all changes after {}{length}", restored.time_text()))
+    }
+
+    fn steps(&self, records: &[ArchiveRecord], options: &SeriesOptions) -> Vec<PlannedRestoreStep> {
+        let archives: Vec<&ArchiveRecord> = self.restored().filter_map(|backup| records.get(backup.record?)).collect();
+        crate::restore::series_steps(&archives, &self.label, &options.secret_options)
+    }
+}
+
+/// All files of an audit, sorted into series. This includes the backups of clusters.
+pub(crate) struct AllSeries<'a> {
+    records: &'a [ArchiveRecord],
+    options: &'a AuditOptions,
+    groups: Vec<(Group<'a>, Option<ClusterSign>)>,
+    /// The record indexes of the archives that the user has declared not to be the backups of a cluster.
+    not_clusters: BTreeSet<usize>,
+}
+
+impl<'a> AllSeries<'a> {
+    pub(crate) fn new(records: &'a [ArchiveRecord], options: &'a AuditOptions) -> Self {
+        let mut groups = Vec::new();
+        let mut not_clusters = BTreeSet::new();
+        for group in grouping::group(records, &options.series.skipped) {
+            let mut sign = cluster_signs::find(&group);
+            // The user can overrule a name, but neither the content of an archive nor its receipt.
+            if matches!(sign, Some(ClusterSign::Name(_))) && group.is_named_in(&options.series.not_clusters) {
+                not_clusters.extend(group.records().map(|(index, _)| index));
+                sign = None;
+            }
+            groups.push((group, sign));
+        }
+        Self { records, options, groups, not_clusters }
+    }
+
+    pub(crate) fn not_clusters(&self) -> &BTreeSet<usize> {
+        &self.not_clusters
+    }
+
+    /// Checks each series that is not just the backups of a cluster. `has_cluster` says whether the audit has found
+    /// one.
+    pub(crate) fn audit(&self, has_cluster: bool) -> SeriesAudit {
+        let options = self.options;
+        let expects_cluster = has_cluster || options.requires_cluster();
+        let mut audit =
+            SeriesAudit { are_counted: options.series.counts_all || !expects_cluster, ..SeriesAudit::default() };
+
+        let is_cluster_certain = self.groups.iter().any(|(_, sign)| matches!(sign, Some(ClusterSign::Proof(_))));
+        for (group, sign) in &self.groups {
+            let is_in_cluster = |(index, record): (usize, &ArchiveRecord)| self.is_in_cluster(index, record);
+            if !is_cluster_certain && group.records().any(is_in_cluster) {
+                audit.guessed_clusters.push(group.name.clone());
+            }
+            if !self.has_own_backups(group, has_cluster && sign.is_some()) {
+                continue;
+            }
+            match self.why_left_out(group) {
+                Some(reason) => audit.left_out.push((group.name.clone(), reason)),
+                None => audit.listed.extend(checks::check_series(group, *sign, self.records, options)),
+            }
+        }
+
+        let backups = audit.counted().iter().flat_map(|series| &series.backups);
+        let intact = backups.filter(|backup| backup.condition == Condition::Intact).filter_map(|backup| backup.record);
+        audit.accepted = intact.collect();
+
+        let names = options.series.ignored.iter().chain(&options.series.not_clusters);
+        let is_known = |name: &&String| self.groups.iter().any(|(group, _)| group.is_named(name));
+        audit.unknown_names = names.filter(|name| !is_known(name)).cloned().collect();
+        audit
+    }
+
+    fn is_in_cluster(&self, index: usize, record: &ArchiveRecord) -> bool {
+        record.part().is_some() && !self.not_clusters.contains(&index)
+    }
+
+    /// Whether a series has files that the audit of the clusters does not cover. `is_of_cluster` says that the series
+    /// seems to belong to a cluster that was found. That cluster then also stands for its deleted and rejected files.
+    fn has_own_backups(&self, group: &Group<'_>, is_of_cluster: bool) -> bool {
+        let mut own = group.records().filter(|(index, record)| !self.is_in_cluster(*index, record));
+        !is_of_cluster || own.any(|(_, record)| !record.is_deleted && record.unverified.is_none())
+    }
+
+    fn why_left_out(&self, group: &Group<'_>) -> Option<&'static str> {
+        let records = || group.records().map(|(_, record)| record);
+        if group.is_named_in(&self.options.series.ignored) {
+            return Some("left out with --ignore-series");
+        }
+        if self.options.ignored.iter().any(|name| records().any(|record| record.is_of(name))) {
+            return Some("left out with --ignore-cluster");
+        }
+        let mut existing = records().filter(|record| !record.is_deleted).peekable();
+        let is_ended = |record: &ArchiveRecord| record.receipt.as_ref().is_some_and(|receipt| receipt.ended);
+        (existing.peek().is_some() && existing.all(is_ended)).then_some("it was ended with `veritar series --end`")
+    }
+}

@@ -1,0 +1,143 @@
+//! Follows the size and the compression ratio through the backups of a series, to notice when either drops.
+//!
+//! A backup whose value has dropped does not count towards the usual value. Otherwise a volume that stays unmounted for
+//! a week would make empty backups look normal.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use veritar_verify::document::{ArchiveRecord, Layer, is_much_smaller, usual_size};
+
+use super::backup::Backup;
+
+/// A lower value becomes the usual one after it has lasted for this long, and for [`SETTLING_BACKUPS`].
+const SETTLING_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
+const SETTLING_BACKUPS: usize = 5;
+
+/// A value that is lower by more than this factor never becomes the usual one, because next to nothing is left.
+const MAX_SETTLED_FACTOR: u64 = 100;
+
+/// The ratio of less content than this depends more on the headers of the archive than on the data.
+const MIN_BYTES_FOR_RATIO: u64 = 16 << 10;
+
+/// Ratios are given in percent: 300 means that the content is three times as large as the file.
+pub(super) const PERCENT: u64 = 100;
+
+/// Encrypted data has a ratio below this.
+const INCOMPRESSIBLE: u64 = 110;
+
+/// Data with at least this ratio clearly is not encrypted.
+const COMPRESSIBLE: u64 = 150;
+
+/// If the ratio is below this, about half of the data or more may be encrypted.
+const HALF_ENCRYPTED: u64 = 200;
+
+/// A value that is far below the usual one.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Decline {
+    pub(super) value: u64,
+    pub(super) usual: u64,
+    /// The position of the last backup before the decline.
+    pub(super) last_usual: usize,
+}
+
+/// The declines of one quantity.
+#[derive(Default)]
+pub(super) struct Trend {
+    /// The backups whose value has dropped, by their positions.
+    pub(super) declines: BTreeMap<usize, Decline>,
+    /// The last decline that has lasted long enough to become the usual value.
+    pub(super) settled: Option<Decline>,
+}
+
+struct Sample {
+    position: usize,
+    value: u64,
+    time: Option<Timestamp>,
+}
+
+/// Follows the size of the content of the intact full backups.
+pub(super) fn sizes(backups: &[Backup]) -> Trend {
+    let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
+    let samples = full
+        .filter_map(|(position, backup)| Some(Sample { position, value: backup.content_bytes?, time: backup.start() }));
+    follow(samples, is_much_smaller)
+}
+
+/// Compares the file size of the first intact full backup with those of the backups before it, whose content is
+/// unknown.
+pub(super) fn file_size_of_first(backups: &[Backup]) -> Option<(usize, Decline)> {
+    let full = || backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
+    let (position, first) = full().find(|(_, backup)| backup.content_bytes.is_some())?;
+    let earlier: Vec<u64> = full().take_while(|(other, _)| *other < position).map(|(_, backup)| backup.bytes).collect();
+    let decline = Decline { value: first.bytes, usual: usual_size(&earlier)?, last_usual: position.checked_sub(1)? };
+    is_much_smaller(decline.value, decline.usual).then_some((position, decline))
+}
+
+/// Follows the compression ratio of the backups that are compressed in the same way as `newest`.
+pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[ArchiveRecord]) -> Trend {
+    let mut samples = Vec::new();
+    let mut full_bytes = 0;
+    for (position, backup) in backups.iter().enumerate() {
+        let record = backup.record.and_then(|index| records.get(index));
+        let (Some(record), Some(content_bytes)) = (record, backup.content_bytes) else { continue };
+        if !backup.is_incremental {
+            full_bytes = content_bytes;
+        }
+        // A small incremental backup is no fair sample. Ransomware changes most files, which makes the next one large.
+        let is_representative = content_bytes >= MIN_BYTES_FOR_RATIO && !is_much_smaller(content_bytes, full_bytes);
+        if is_representative
+            && compressions(record).eq(compressions(newest))
+            && let Some(value) = content_bytes.saturating_mul(PERCENT).checked_div(backup.bytes)
+        {
+            samples.push(Sample { position, value, time: backup.start() });
+        }
+    }
+    follow(samples.into_iter(), has_collapsed)
+}
+
+/// Returns the compression formats of an archive, including the one inside OpenPGP.
+fn compressions(record: &ArchiveRecord) -> impl Iterator<Item = &str> {
+    // The innermost layer, such as tar, has no integrity status.
+    let wrappers = record.layers.iter().filter(|layer| layer.integrity.is_some());
+    wrappers.filter_map(|layer: &Layer| match &*layer.format {
+        "openpgp" => layer.details.get("compression").map(String::as_str),
+        format => Some(format),
+    })
+}
+
+fn has_collapsed(ratio: u64, usual: u64) -> bool {
+    let is_all_encrypted = ratio < INCOMPRESSIBLE && usual >= COMPRESSIBLE;
+    is_all_encrypted || (ratio < HALF_ENCRYPTED && is_much_smaller(ratio, usual))
+}
+
+fn follow(samples: impl Iterator<Item = Sample>, has_dropped: fn(u64, u64) -> bool) -> Trend {
+    let mut trend = Trend::default();
+    let mut usual_values: Vec<u64> = Vec::new();
+    let mut last_usual = 0;
+    // These are the times of the backups since `last_usual`.
+    let mut low_times: Vec<Option<Timestamp>> = Vec::new();
+
+    for Sample { position, value, time } in samples {
+        if let Some(usual) = usual_size(&usual_values).filter(|usual| has_dropped(value, *usual)) {
+            let decline = Decline { value, usual, last_usual };
+            low_times.push(time);
+            if !has_settled(decline, &low_times) {
+                trend.declines.insert(position, decline);
+                continue;
+            }
+            trend.settled = Some(decline);
+            usual_values.clear();
+        }
+        usual_values.push(value);
+        last_usual = position;
+        low_times.clear();
+    }
+    trend
+}
+
+fn has_settled(decline: Decline, low_times: &[Option<Timestamp>]) -> bool {
+    let [Some(first), .., Some(last)] = low_times else { return false };
+    let has_lasted = low_times.len() >= SETTLING_BACKUPS && last.duration_since(*first) >= SETTLING_TIME;
+    has_lasted && decline.value >= decline.usual / MAX_SETTLED_FACTOR
+}

@@ -1,0 +1,233 @@
+//! Plans the restore of a backup that belongs to no cluster: extract it, and then load the dumps in it.
+//!
+//! A server never gets bytes that have not been verified, because `veritar extract` delivers the files only after the
+//! last checksum. Everything is restored under a new name, so no step replaces existing data.
+
+use veritar_archive::FileName;
+use veritar_core::{base_name_str, code, counted, human_bytes, shell_quoted};
+use veritar_verify::document::{ArchiveRecord, Database, DatabaseKind};
+
+use super::databases::{self, Dump};
+use super::download::{is_web, without_leading_dash};
+use super::{PlannedRestoreStep, archive};
+
+/// The rule sets whose backups need no program of a particular product. `none` describes any archive.
+const GENERIC_RULES: [&str; 7] =
+    ["none", "bbolt", "etcd-snapshot", "postgres-custom", "postgres-dump", "sql-dump", "sqlite"];
+
+/// Returns the steps that restore `archives`, which are a full backup and any incremental backups after it.
+///
+/// `label` names the new directory and databases. `secret_options` are the options that decrypt the archives.
+pub(crate) fn series_steps(archives: &[&ArchiveRecord], label: &str, secret_options: &str) -> Vec<PlannedRestoreStep> {
+    let Some(newest) = archives.last() else { return Vec::new() };
+    let plan = Plan { archives, label, directory: format!("restored-{label}"), secret_options };
+
+    let mut steps = vec![match archives {
+        [only] if format_of(only) == "folder" => plan.copy(only),
+        [only] => plan.extract(only),
+        _ => plan.extract_chain(),
+    }];
+    let dumps = plan.dumps(newest);
+    steps.extend(databases::steps(&dumps));
+    steps.extend(plan.last_step(newest, &dumps));
+    steps
+}
+
+/// Returns the format that holds the members: `tar`, `cpio`, `folder`, or `file` for a single dump.
+fn format_of(archive: &ArchiveRecord) -> &str {
+    archive.layers.last().map_or("", |layer| &layer.format)
+}
+
+fn is_encrypted(archive: &ArchiveRecord) -> bool {
+    archive::needs_passphrase(archive) || archive::needs_secret_key(archive)
+}
+
+fn quoted_source(archive: &ArchiveRecord) -> String {
+    shell_quoted(&without_leading_dash(&archive.source))
+}
+
+struct Plan<'a> {
+    archives: &'a [&'a ArchiveRecord],
+    label: &'a str,
+    /// The new directory that receives the files. Its name needs no quotes.
+    directory: String,
+    secret_options: &'a str,
+}
+
+impl Plan<'_> {
+    /// Returns the options that open an archive, each after a space.
+    fn options(&self, archive: &ArchiveRecord) -> String {
+        let mut options = String::new();
+        if is_encrypted(archive) && !self.secret_options.is_empty() {
+            options = format!(" {}", self.secret_options);
+        }
+        if archive::is_unauthenticated(archive) {
+            options += " --allow-unauthenticated";
+        }
+        options
+    }
+
+    fn needs(&self) -> Vec<String> {
+        let archives = || self.archives.iter().copied();
+        let bytes = archives().map(|archive| archive.inventory.map_or(archive.bytes, |members| members.content_bytes));
+        let mut needs = vec![format!("{} of free space", human_bytes(bytes.fold(0, u64::saturating_add)))];
+        if self.secret_options.is_empty() && archives().any(archive::needs_passphrase) {
+            needs.push("the passphrase; veritar asks for it, unless you add `--passphrase-file FILE`".to_owned());
+        }
+        if self.secret_options.is_empty() && archives().any(archive::needs_secret_key) {
+            needs.push("the secret key; add `--secret-key FILE`".to_owned());
+        }
+        if archives().any(|archive| is_web(&archive.source)) {
+            needs.push("the complete URL, because passwords and signatures are not shown here".to_owned());
+        }
+        needs
+    }
+
+    fn extract(&self, archive: &ArchiveRecord) -> PlannedRestoreStep {
+        let (source, directory) = (quoted_source(archive), &self.directory);
+        let mut command = format!("veritar extract {source} --to {directory}{}", self.options(archive));
+        for accepted in archive::accepted_findings(archive) {
+            command += &format!(" --severity {}=warning", accepted.id);
+        }
+
+        let mut commands = vec![command];
+        let is_single_file = format_of(archive) == "file";
+        // The newest changes of an SQLite database can be in a file next to it, which `veritar extract` does not read.
+        if is_single_file && archive.findings.iter().any(|finding| finding.code == code::SQLITE_LOG.id) {
+            let copy = format!("if test -e {source}\"$log\"; then cp {source}\"$log\" {directory}/; fi");
+            commands.push(format!("for log in -wal -journal; do {copy}; done"));
+        }
+        PlannedRestoreStep {
+            action: format!("Extract the {} into a new directory", if is_single_file { "backup" } else { "files" }),
+            needs: self.needs(),
+            commands,
+            ..PlannedRestoreStep::default()
+        }
+    }
+
+    /// Copies a backup that is a directory, because a program that uses it may change it.
+    fn copy(&self, archive: &ArchiveRecord) -> PlannedRestoreStep {
+        let (source, directory) = (quoted_source(archive), &self.directory);
+        let action = "Copy the backup into a new directory, and verify the copy".to_owned();
+        let verify = format!("veritar verify {directory}");
+        if super::download::is_remote(archive) {
+            let mut needs = self.needs();
+            needs.push(format!("a copy of all objects below {source} in the directory {directory}"));
+            return PlannedRestoreStep { action, needs, commands: vec![verify], ..PlannedRestoreStep::default() };
+        }
+        let commands = vec![format!("mkdir {directory}"), format!("cp -a {source}/. {directory}"), verify];
+        PlannedRestoreStep { action, needs: self.needs(), commands, ..PlannedRestoreStep::default() }
+    }
+
+    /// Applies incremental archives with GNU tar, which also removes the files that were deleted between the backups.
+    fn extract_chain(&self) -> PlannedRestoreStep {
+        let directory = &self.directory;
+        let arguments = |archive: &&ArchiveRecord| format!("{}{}", quoted_source(archive), self.options(archive));
+        let all = || self.archives.iter().map(arguments);
+
+        let mut commands: Vec<String> =
+            all().map(|archive| format!("veritar verify --allow-unknown -q {archive}")).collect();
+        commands.push(format!("mkdir {directory}"));
+        commands
+            .extend(all().map(|archive| format!("veritar cat {archive} | tar -x --incremental -f - -C {directory}")));
+
+        let increments = counted(self.archives.len().saturating_sub(1), "incremental backup");
+        let mut needs = self.needs();
+        needs.push("GNU tar".to_owned());
+        PlannedRestoreStep {
+            action: format!("Verify the full backup and {increments}, and extract them into a new directory"),
+            needs,
+            commands,
+            ..PlannedRestoreStep::default()
+        }
+    }
+
+    /// Returns the dumps and databases that the new directory has after the first step.
+    fn dumps(&self, archive: &ArchiveRecord) -> Vec<Dump> {
+        let mut found = archive.databases.clone();
+        for rules in &archive.rules {
+            let captured = |name: &str| rules.captures.get(name).cloned();
+            let (kind, member) = match &*rules.id {
+                "postgres-dump" => {
+                    let root = rules.root.clone().and_then(|root| root.into_bytes().ok()).unwrap_or_default();
+                    (Some(DatabaseKind::PostgresDirectory), String::from_utf8(root).ok())
+                }
+                _ if format_of(archive) != "file" => continue,
+                "sql-dump" => (captured("program").and_then(|name| DatabaseKind::of_sql_program(&name)), None),
+                "postgres-custom" => (Some(DatabaseKind::PostgresCustom), None),
+                "sqlite" => (Some(DatabaseKind::Sqlite), None),
+                "etcd-snapshot" => (Some(DatabaseKind::EtcdSnapshot), None),
+                _ => continue,
+            };
+            let Some(kind) = kind else { continue };
+            let member = member.unwrap_or_else(|| extracted_name(archive.file_name()));
+            if kind == DatabaseKind::PostgresDirectory {
+                // The script in such a dump is only for people to read.
+                found.retain(|other| {
+                    other.member.strip_prefix(&member).is_none_or(|rest| rest.trim_matches('/') != "restore.sql")
+                });
+            }
+            let (name, version) = (captured("database"), captured("server_version"));
+            found.push(Database { member, kind, name, version, is_packed: false });
+        }
+
+        // `pg_dumpall` creates the roles that other dumps need, so it comes first.
+        found.sort_by_key(|database| database.kind);
+        let is_whole_archive = |database: &Database| format_of(archive) == "file" || database.member.is_empty();
+        let dump = |(database, number): (Database, usize)| {
+            let stem =
+                if is_whole_archive(&database) { self.label } else { base_name_str(&database.member) }.to_owned();
+            self.locate(database, &stem, number)
+        };
+        found.into_iter().zip(1..).map(dump).collect()
+    }
+
+    /// Returns where a dump is after the extraction, and the command that unpacks it if it is compressed once more.
+    fn locate(&self, database: Database, stem: &str, number: usize) -> Dump {
+        let member_path = format!("{}/{}", self.directory, database.member).trim_end_matches('/').to_owned();
+        let own_directory = format!("{}-dump{number}", self.directory);
+        let stem = stem.split('.').next().unwrap_or_default().to_owned();
+        if !database.is_packed {
+            return Dump { path: shell_quoted(&member_path), unpack: None, spare_path: own_directory, stem, database };
+        }
+
+        let mut unpack = format!("veritar extract {} --to {own_directory}", shell_quoted(&member_path));
+        let is_encrypted = [".gpg", ".pgp", ".asc"].iter().any(|suffix| database.member.ends_with(suffix));
+        if is_encrypted && !self.secret_options.is_empty() {
+            unpack = format!("{unpack} {}", self.secret_options);
+        }
+        let path = match database.kind {
+            DatabaseKind::PostgresDirectory => own_directory.clone(),
+            _ => shell_quoted(&format!("{own_directory}/{}", extracted_name(&database.member))),
+        };
+        Dump { path, unpack: Some(unpack), spare_path: own_directory, stem, database }
+    }
+
+    /// Returns the step that the user has to do by hand, if the earlier steps have not restored everything.
+    fn last_step(&self, archive: &ArchiveRecord, dumps: &[Dump]) -> Option<PlannedRestoreStep> {
+        let directory = &self.directory;
+        let mut needs = Vec::new();
+        if let Some(rules) = archive.rules.iter().find(|rules| !GENERIC_RULES.contains(&&*rules.id)) {
+            needs.push(format!("this is a backup of a product ({}), so follow its manual if it has one", rules.title));
+        }
+        let of_kind = |kind| dumps.iter().filter(|dump| dump.database.kind == kind).count();
+        if dumps.iter().any(|dump| of_kind(dump.database.kind) >= Database::MAX_PER_KIND) {
+            needs.push(format!("the steps above cover only the first {} databases of a kind", Database::MAX_PER_KIND));
+        }
+
+        let is_only_a_dump = format_of(archive) == "file" || dumps.iter().any(|dump| dump.database.member.is_empty());
+        let action = match (is_only_a_dump, dumps.is_empty()) {
+            (true, false) => return None,
+            (true, true) => format!("Load the file in {directory} with the program that it belongs to"),
+            (false, _) => {
+                format!("Stop the programs that use the files, and move the files from {directory} to their place")
+            }
+        };
+        Some(PlannedRestoreStep { action, needs, ..PlannedRestoreStep::default() })
+    }
+}
+
+/// Returns the name that `veritar extract` gives a single file: `shop.sql` for `shop.sql.gz.gpg`.
+fn extracted_name(path: &str) -> String {
+    String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
+}

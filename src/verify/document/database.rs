@@ -1,0 +1,68 @@
+//! Defines how a report describes a member that is a dump or a database.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_archive::SqlProgram;
+
+/// A member that is a dump or a database.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Database {
+    /// The path of the member, without a leading `/` or `./`.
+    pub member: String,
+    /// The format, which decides how the member is restored.
+    pub kind: DatabaseKind,
+    /// The name of the database, if the dump states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The version of the server, if the dump states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// Whether the member is itself compressed, encrypted or a tar.
+    #[serde(default, rename = "packed", skip_serializing_if = "std::ops::Not::not")]
+    pub is_packed: bool,
+}
+
+impl Database {
+    /// A report lists at most this many members of each kind. That is enough for one dump of each database of a server.
+    pub const MAX_PER_KIND: usize = 50;
+}
+
+/// The format of a dump or database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DatabaseKind {
+    /// The output of `pg_dumpall`.
+    PostgresServer,
+    /// SQL that `pg_dump` wrote.
+    PostgresSql,
+    /// The output of `pg_dump --format custom`.
+    PostgresCustom,
+    /// The output of `pg_dump --format directory` or `--format tar`.
+    PostgresDirectory,
+    /// A dump of MySQL or MariaDB.
+    Mysql,
+    /// SQL that `sqlite3` wrote.
+    SqliteSql,
+    /// An SQLite database file.
+    Sqlite,
+    /// A snapshot of etcd.
+    EtcdSnapshot,
+}
+
+impl DatabaseKind {
+    /// Returns the kind of the SQL dumps that the named program writes, or `None` if the program is unknown.
+    pub fn of_sql_program(name: &str) -> Option<Self> {
+        const PROGRAMS: [(SqlProgram, DatabaseKind); 7] = [
+            (SqlProgram::PgDump, DatabaseKind::PostgresSql),
+            (SqlProgram::PgDumpAll, DatabaseKind::PostgresServer),
+            (SqlProgram::MysqlDump, DatabaseKind::Mysql),
+            (SqlProgram::MariadbDump, DatabaseKind::Mysql),
+            (SqlProgram::MysqlPump, DatabaseKind::Mysql),
+            (SqlProgram::PhpMyAdmin, DatabaseKind::Mysql),
+            (SqlProgram::Sqlite, DatabaseKind::SqliteSql),
+        ];
+        PROGRAMS.into_iter().find(|(program, _)| program.as_str() == name).map(|(_, kind)| kind)
+    }
+}

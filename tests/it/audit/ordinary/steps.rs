@@ -1,0 +1,171 @@
+//! Runs the restore steps that the text report prints, against real servers, and compares what comes back.
+
+use crate::support::ports::port;
+use crate::support::shell::Shell;
+use crate::support::{by_tier, program, report_missing_program};
+
+/// Defines `follow PATH...`, which runs the commands in the report of an audit as a user would paste them.
+const FOLLOW: &str = r#"
+    follow() { veritar audit "$@" > report; sed -n 's/^        //p' report > steps; test -s steps; bash -e steps; }
+    refused() { rm -rf restored-*; if follow "$@"; then echo "$1 was restored" >&2; exit 1; fi; }
+"#;
+
+fn run(script: &str) -> String {
+    Shell::new("mkdir b").ok(&format!("{FOLLOW}\n{script}"))
+}
+
+#[test]
+fn files_and_sqlite_come_back_with_only_the_passphrase() {
+    if !program("files_and_sqlite_come_back_with_only_the_passphrase", "sqlite3") {
+        return;
+    }
+    let out = run(r#"
+        mkdir data; seq 99 > "data/it's mine"; (umask 077; echo secret > 'my pw')
+        sqlite3 data/app.db 'create table t(x); insert into t values (42)'
+        sqlite3 data/app.db .dump | gzip > 'data/old dump.sql.gz'
+        veritar backup command --to b --name site --path data --passphrase-file 'my pw' -q
+        gzip < data/app.db > b/notes.sqlite.gz
+        sqlite3 live.db 'pragma journal_mode=wal' 'create table t(x); insert into t values (7)' \
+            '.system cp live.db b/wal.sqlite; cp live.db-wal b/wal.sqlite-wal' > log
+        follow b --passphrase-file 'my pw' > log
+        diff -r data "$(dirname "$(find restored-site -name app.db)")"
+        for file in restored-site-dump1.sqlite restored-notes/notes.sqlite restored-wal/wal.sqlite; do
+            sqlite3 $file 'select x from t'
+        done
+        if bash -e steps 2> log; then echo overwritten; fi"#);
+    assert_eq!(out, "42\n42\n7\n");
+}
+
+#[test]
+fn incremental_backups_come_back_with_their_full_backup() {
+    for names in ["site-full site-incr site-incr", "site site site"].into_iter().take(by_tier(1, 2)) {
+        run(&format!(
+            r#"
+            mkdir data; seq 9000 > data/orders; seq 9 > data/gone; touch -d 2020-01-01 data/*
+            set -- {names}
+            name() {{ echo "b/$1-$(date -u -d "$2 days ago" +%F).tar.gz"; }}
+            tar -czg snar -f "$(name $1 2)" data
+            rm data/gone; seq 3 > data/second; tar -czg snar -f "$(name $2 1)" data
+            seq 4 > data/third; tar -czg snar -f "$(name $3 0)" data
+            follow b; diff -r data restored-site/data
+
+            truncate -s 60 "$(name $2 1)"
+            veritar audit b > report || test $? = 1
+            grep -q audit/newest-failed report; grep -qF "veritar extract $(name $1 2)" report
+            rm "$(name $1 2)" "$(name $2 1)"
+            veritar audit b > report || echo $? > status; test "$(cat status)" = 3"#
+        ));
+    }
+}
+
+/// Defines `server NAME`, which starts a new PostgreSQL server and directs the clients to it.
+const POSTGRES: &str = r#"
+    PATH=$(ls -d /usr/lib/postgresql/*/bin | tail -1):$PATH
+    as_owner() { if test "$(id -u)" = 0; then setpriv --reuid nobody --regid nogroup --clear-groups "$@"; else "$@"; fi; }
+    chmod 755 .; mkdir -m 777 pg
+    trap 'for data in "$PWD"/pg/*/; do as_owner pg_ctl stop -s -m immediate -D "$data"; done' EXIT
+    as_owner initdb -N -A trust -U postgres -D pg/.empty > log
+    server() {
+        export PGHOST=$PWD/pg/$1 PGUSER=postgres
+        as_owner cp -a pg/.empty "$PGHOST"
+        as_owner pg_ctl start -s -D "$PGHOST" -l "$PGHOST/log" -o "-F -h '' -k $PGHOST"
+    }
+    server old
+    psql -q -v ON_ERROR_STOP=1 -c 'create role clerk' -c 'create role "Read Only"' -c 'create database shop'
+    psql -q -v ON_ERROR_STOP=1 shop -c 'create table goods (name text primary key); alter table goods owner to clerk' \
+        -c "insert into goods values ('DROP TABLE goods;'), ('tea')" -c 'grant select on goods to "Read Only", public'
+    goods() { psql -At "$1" -c "select count(*), (select tableowner from pg_tables where tablename = 'goods') from goods"; }
+"#;
+
+fn has_postgres(test: &str) -> bool {
+    let is_installed = std::path::Path::new("/usr/lib/postgresql").is_dir();
+    if !is_installed {
+        report_missing_program(test, "initdb");
+    }
+    is_installed
+}
+
+#[test]
+#[ignore = "nightly: starts five PostgreSQL servers"]
+fn postgres_dumps_come_back_on_a_new_server() {
+    if !has_postgres("postgres_dumps_come_back_on_a_new_server") {
+        return;
+    }
+    let out = run(&format!(
+        r#"{POSTGRES}
+        pg_dump shop | gzip > b/plain.sql.gz; pg_dump --clean shop > b/clean.sql; pg_dump -Fc shop > b/custom.dump
+        pg_dump -Ft shop > b/tarred.tar; pg_dump -Fd shop -f b/directory
+        pg_dump --clean --create shop > b/create.sql; pg_dumpall > b/all.sql; pg_dumpall --clean > b/allclean.sql
+        for member in custom.dump tarred.tar directory; do
+            mkdir -p in-$member/db; cp -r b/$member in-$member/db; seq 9 > in-$member/readme
+            tar -czf b/in-$member.tgz in-$member
+        done
+        mkdir site b/site; cp b/plain.sql.gz site
+        veritar backup command --to b/site --name site --path site --unencrypted -q
+
+        # The steps must leave the live database alone.
+        psql -q shop -c "insert into goods values ('new')"
+        for name in create.sql all.sql allclean.sql; do refused b/$name > log 2>&1; done
+        goods shop
+
+        server new
+        for name in plain.sql.gz:plain clean.sql:clean custom.dump:shop tarred.tar:shop directory:shop site:plain \
+            in-custom.dump.tgz:shop in-tarred.tar.tgz:shop in-directory.tgz:shop; do
+            rm -rf restored-*; follow b/${{name%:*}} > log
+            goods ${{name#*:}}_restored; dropdb ${{name#*:}}_restored
+        done
+        for name in create all allclean; do server $name; rm -rf restored-*; follow b/$name.sql > log; goods shop; done"#
+    ));
+    assert_eq!(out, format!("3|clerk\n{}", "2|clerk\n".repeat(12)));
+}
+
+#[test]
+#[ignore = "nightly: starts a MariaDB server"]
+fn mariadb_dumps_come_back_without_touching_live_data() {
+    if !program("mariadb_dumps_come_back_without_touching_live_data", "mariadb-install-db") {
+        return;
+    }
+    let out = run(r#"
+        PATH=$PATH:/usr/sbin
+        mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
+        mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
+        trap 'kill $!; wait' EXIT
+        printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf
+        mariadb-admin --wait=60 ping > log 2>&1
+        goods() { mariadb -N -e "select count(*) from $1.goods"; }
+        mariadb -e 'create database shop; create table shop.goods (x int); insert into shop.goods values (1), (2)'
+        mariadb-dump shop | gzip > b/one.sql.gz; mariadb-dump --databases shop > b/named.sql
+        mariadb-dump --all-databases > b/all.sql; tar -cf b/site.tar -C b one.sql.gz
+
+        mariadb -e 'insert into shop.goods values (3)'
+        for name in one.sql.gz site.tar; do follow b/$name > log; goods shop_restored; mariadb -e 'drop database shop_restored'; done
+        for name in named.sql all.sql; do refused b/$name > log 2>&1; done
+        goods shop
+        for name in named.sql all.sql; do mariadb -e 'drop database shop'; rm -rf restored-*; follow b/$name > log; goods shop; done"#);
+    assert_eq!(out, "2\n2\n3\n2\n2\n");
+}
+
+#[test]
+#[ignore = "nightly: starts three etcd servers"]
+fn an_etcd_snapshot_comes_back() {
+    if !program("an_etcd_snapshot_comes_back", "etcd") {
+        return;
+    }
+    let (client, peer) = (port(), port());
+    let out = run(&format!(
+        r#"
+        export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://127.0.0.1:{client} ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
+        start() {{
+            etcd --data-dir "$1" --listen-peer-urls http://127.0.0.1:{peer} \
+                --listen-client-urls $ETCDCTL_ENDPOINTS --advertise-client-urls $ETCDCTL_ENDPOINTS > etcd.log 2>&1 &
+            etcdctl endpoint health > log 2>&1
+        }}
+        stop() {{ kill $!; wait $! || true; }}
+        trap 'kill $! 2> log || true' EXIT
+        start data; etcdctl put colour green > log; etcdctl snapshot save store.db > log 2>&1; stop
+        gzip < store.db > b/one.db.gz; tar -czf b/two.tgz store.db
+        follow b > log 2>&1
+        for name in one two; do start restored-$name-dump1.etcd; etcdctl get colour --print-value-only; stop; done"#
+    ));
+    assert_eq!(out, "green\ngreen\n");
+}
