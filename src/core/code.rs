@@ -742,7 +742,7 @@ codes! {
     RULES_NONE = "rules/none-fit", Error, Inconclusive,
         "no rules match this archive",
         "Without rules that say what the archive must contain, veritar cannot tell whether files are missing.",
-        "To accept intact archives that no rules match, use `--allow-unknown`. To check for missing files, write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
+        "To accept intact archives that no rules match, use `--allow-unknown`. An archive of `veritar backup command` only needs its receipt next to it. To check for missing files, write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
     CONTENT_NO_BACKUP = "content/no-backup", Error, Fail,
         "member is named like a backup but does not contain one",
         "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",
@@ -1392,8 +1392,8 @@ codes! {
         "The part cannot be restored from this archive.",
         "Run the backup again, or restore from an earlier set of backups. To see all findings, run `veritar verify` on the archive.";
     AUDIT_PART_UNREADABLE = "audit/part-unreadable", Error, Inconclusive,
-        "the backup of one part could not be read",
-        "veritar cannot tell whether this part can be restored.",
+        "a backup could not be read",
+        "veritar cannot tell whether this backup can be restored.",
         "Check the disk and the permissions, then run the audit again.";
     AUDIT_NEWER_DAMAGED = "audit/newer-failed", Warning, Fail,
         "a newer backup of this part did not pass",
@@ -1412,7 +1412,7 @@ codes! {
         "A restore would lose all changes since this backup.",
         "Run a backup now, and find out why no newer backup was made.";
     AUDIT_NOT_REHEARSED = "audit/not-rehearsed", Warning, Fail,
-        "the restore of one part has never been rehearsed",
+        "the restore of a series or part has never been rehearsed",
         "Without a rehearsal, you do not know whether these backups can be restored, or how long a restore takes.",
         "Run `veritar rehearse --history FILE` regularly, and give that file to the audit with `--rehearsals`.";
     AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Warning, Fail,
@@ -1420,12 +1420,12 @@ codes! {
         "Changes since the last rehearsal, such as a new version of Docker, may have broken the restore.",
         "Find out why `veritar rehearse` no longer runs. If you rehearse less often on purpose, raise `--max-rehearsal-age`.";
     AUDIT_REHEARSAL_FAILED = "audit/rehearsal-failed", Error, Fail,
-        "the last rehearsal of one part failed",
+        "the last rehearsal of a series or part failed",
         "A real restore from this archive would also fail, lose data, or take too long.",
         "Run `veritar rehearse` on the archive to see the cause. Then rehearse an earlier backup, and keep that backup as well as this one.";
     AUDIT_TIME_UNKNOWN = "audit/time-unknown", Warning, Inconclusive,
         "the time of a backup is unknown",
-        "veritar cannot check whether this backup was taken at about the same time as the backups of the other parts.",
+        "veritar cannot check whether this backup is recent. In a cluster, it also cannot check whether the backups of all parts were taken at about the same time.",
         "Put the date in the file name, as in `dtr-2026-12-21.tar`.";
     AUDIT_WRONG_ORDER = "audit/wrong-order", Warning, Fail,
         "the backups were taken in the wrong order",
@@ -1479,6 +1479,10 @@ codes! {
         "the newest backup of a series could not be checked",
         "The backup may be good, but veritar could not read or decrypt all of it.",
         "Provide what the finding's message names, such as the passphrase, and run the audit again.";
+    AUDIT_WRONG_CONTENT = "audit/wrong-content", Error, Inconclusive,
+        "a series seems to be meant for a cluster, but contains something else",
+        "A backup of the wrong directory is intact, but the cluster cannot be restored from it.",
+        "Check which directory the backup job archives.";
     AUDIT_NEWEST_SHRUNK = "audit/newest-shrunk", Error, Fail,
         "the newest backup of a series is much smaller than usual",
         "The archive is intact, but most of the data is missing from it. A typical cause is a volume that was not mounted.",

@@ -160,23 +160,21 @@ impl<'a> Checks<'a> {
     }
 
     fn check_not_cluster(&mut self, sign: Option<ClusterSign>) -> Option<Ordinary> {
-        const FIX: &str = "Check which directory the backup job archives.";
+        let wrong_content = &code::AUDIT_WRONG_CONTENT;
         let (subject, part, fix) = match sign {
             None => return Some(Ordinary),
-            Some(ClusterSign::Proof(part)) => {
-                ("a receipt or another archive of the series shows", part, FIX.to_owned())
-            }
+            Some(ClusterSign::Proof(part)) => ("a receipt or another archive of the series shows", part, None),
             Some(ClusterSign::Name(part)) => {
                 let option = format!("--not-cluster {}", shell_quoted(self.name));
-                ("the name suggests", part, format!("{FIX} If these are not the backups of a cluster, add `{option}`."))
+                let fix = format!("{} If these are not the backups of a cluster, add `{option}`.", wrong_content.fix);
+                ("the name suggests", part, Some(fix))
             }
         };
         let message = format!(
             "{subject} that this is the `{}` part of a cluster, but the content is not such a backup",
             part.as_str()
         );
-        let why = "A backup of the wrong directory is intact, but the cluster cannot be restored from it.";
-        self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, &fix))
+        self.refuse(Finding { fix, ..finding(wrong_content, message) })
     }
 
     fn check_condition(&mut self, position: usize, newest: &Backup) -> Option<Intact> {

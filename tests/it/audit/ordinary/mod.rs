@@ -139,6 +139,7 @@ fn a_name_that_suggests_a_cluster_needs_a_decision() {
     let shell = three_nights_and("night product-images-2030-01-0{3,4}.tgz");
     let (exit, out, _) = shell.run(AUDIT);
     assert!(exit == 3 && out.contains("--not-cluster 'product-images-*'"), "{out}");
+    assert!(out.contains("audit/wrong-content"), "{out}");
     assert_eq!(audit(&shell, "--not-cluster 'product-images-*'").0, 0);
     for options in ["--parts ucp", "--parts ucp --all-series"] {
         assert_eq!(audit(&shell, &format!("--not-cluster product-images {options}")).0, 3, "{options}");
