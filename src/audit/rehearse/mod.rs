@@ -174,6 +174,13 @@ impl Rehearsal {
         self.findings.push(Finding::new(code, Location::whole(), message));
     }
 
+    /// Like [`Self::add`], but a `fix` replaces the general advice of the code.
+    fn add_with_fix(&mut self, code: &'static Code, message: impl Into<String>, fix: Option<&str>) {
+        let mut finding = Finding::new(code, Location::whole(), message);
+        finding.fix = fix.map(str::to_owned);
+        self.findings.push(finding);
+    }
+
     /// Names the `member` in the findings from the index `first` on, except in those that already name one.
     fn attribute_findings(&mut self, first: usize, member: Option<&str>) {
         let Some(member) = member else { return };
@@ -284,8 +291,7 @@ pub fn rehearse(
     rehearsal.steps.push(TimedStep { name: "verify", duration: archive.duration, is_restore: false });
     if outcome.verdict != Verdict::Pass {
         // Restoring a damaged backup would prove nothing, even if the engine started.
-        rehearsal.findings =
-            outcome.findings.iter().filter(|finding| finding.severity == Severity::Error).cloned().collect();
+        rehearsal.findings = reasons_for_verdict(outcome);
         return rehearsal;
     }
 
@@ -309,6 +315,15 @@ pub fn rehearse(
     let duration = started.elapsed().saturating_sub(in_steps);
     rehearsal.steps.push(TimedStep { name: "compare and clean up", duration, is_restore: false });
     rehearsal
+}
+
+/// Returns the findings that kept an archive from passing its verification, as errors. These include the warnings if
+/// the errors alone do not explain the verdict, which happens with `--fail-on warning`.
+fn reasons_for_verdict(outcome: &Outcome) -> Vec<Finding> {
+    let is_due_to_errors = Verdict::of(&outcome.findings, false) == outcome.verdict;
+    let threshold = if is_due_to_errors { Severity::Error } else { Severity::Warning };
+    let reasons = outcome.findings.iter().filter(|finding| finding.severity >= threshold);
+    reasons.map(|finding| finding.clone().with_severity(Severity::Error)).collect()
 }
 
 const WITHOUT_IMAGES: &str =

@@ -2,6 +2,7 @@
 //!
 //! A *rehearsal* is the trial restore of one archive. Its *recovery time* is the time that a real restore would take.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -150,15 +151,7 @@ fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Resul
     if let Some(error) = &rehearsal.error {
         writeln!(out, "  error: {}", escaped_message(error))?;
     }
-    for finding in rehearsal.findings.iter().filter(|finding| finding.severity > Severity::Info) {
-        let (severity, code) = (finding.severity.as_str(), finding.code);
-        writeln!(out, "  {severity}: {}: {}", code.id, escaped_message(&finding.message))?;
-        let fix = match &finding.fix {
-            Some(fix) => escaped_message(fix),
-            None => code.fix.to_owned(),
-        };
-        out.prose("    ", &fix)?;
-    }
+    write_findings(out, &rehearsal.findings)?;
 
     if let Some(engine) = &rehearsal.engine {
         let verb = if rehearsal.restored.is_empty() { "tried" } else { "restored" };
@@ -184,6 +177,27 @@ fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Resul
         out.prose("  not tried: ", &escaped_message(&data))?;
     }
     Ok(())
+}
+
+/// Lists the errors and warnings. Each piece of advice is shown once, because one cause can lead to many errors.
+fn write_findings(out: &mut dyn TextWriter, findings: &[Finding]) -> io::Result<()> {
+    let mut shown_fixes = BTreeSet::new();
+    for finding in findings.iter().filter(|finding| finding.severity > Severity::Info) {
+        writeln!(out, "  {}: {}: {}", finding.severity.as_str(), finding.code.id, message_with_member(finding))?;
+        if shown_fixes.insert(finding.fix()) {
+            out.prose("    ", &escaped_message(finding.fix()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the message of a finding, preceded by its member unless the message already begins with that.
+fn message_with_member(finding: &Finding) -> String {
+    let message = escaped_message(&finding.message);
+    match &finding.location.entry {
+        Some(member) if !finding.message.as_bytes().starts_with(member) => format!("{}: {message}", escaped(member)),
+        _ => message,
+    }
 }
 
 /// Lists the rows of each table. If there are too many tables, those that lack rows come first.

@@ -10,6 +10,7 @@
 //! the backup of a product that veritar cannot restore, only the databases and dumps are extracted.
 
 mod survey;
+mod verification;
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -18,7 +19,7 @@ use std::path::Path;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, SingleFile, Sink, SkipAllSink, SqlProgram};
 use veritar_archive::{classify, detect_sql_dump};
-use veritar_core::code::{self, Code, Severity};
+use veritar_core::code::{self, Severity};
 use veritar_core::{counted, escaped_short, parent_path};
 use veritar_verify::Outcome;
 
@@ -35,10 +36,6 @@ const RESTORABLE_RULE_SETS: [&str; 5] = [NO_PRODUCT, "postgres-custom", "postgre
 /// The rule set that applies if no other one recognises an archive.
 const NO_PRODUCT: &str = "none";
 
-/// These warnings of the verification are repeated, because they qualify a successful restore.
-const REPEATED_WARNINGS: [&Code; 4] =
-    [&code::SQL_RUNS_COMMANDS, &code::DUMP_NO_TABLE, &code::DUMP_NO_ROWS, &code::SQLITE_LOG];
-
 /// The kind of item under which extracted members are counted.
 const FILE: &str = "file";
 
@@ -48,8 +45,8 @@ pub(super) fn rehearse(
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     let outcome = archive.outcome;
-    let warnings = outcome.findings.iter().filter(|finding| REPEATED_WARNINGS.contains(&finding.code));
-    rehearsal.findings.extend(warnings.cloned());
+    rehearsal.findings.extend(verification::warnings(outcome));
+    rehearsal.findings.extend(verification::unreadable_dumps(outcome));
 
     let scratch = Scratch::create(&context.options.work_parent).map_err(|error| context.options.no_work_dir(&error))?;
     let mut restorer = Restorer { context, rehearsal, scratch: &scratch, skipped: BTreeMap::new() };
@@ -61,8 +58,15 @@ pub(super) fn rehearse(
     // The backup of a database does not pass by its extraction alone.
     let has_restored_database = rehearsal.restored.iter().any(|kind| kind.what != FILE && kind.restored > 0);
     let has_errors = rehearsal.findings.iter().any(|finding| finding.severity == Severity::Error);
-    if !is_of_unknown_product(outcome) && !has_restored_database && !has_errors {
-        rehearsal.add(&code::REHEARSE_UNCONFIRMED, "nothing was restored; check that the right database was dumped");
+    if has_restored_database || has_errors {
+        return Ok(());
+    }
+    if !is_of_unknown_product(outcome) {
+        let fix = "Check that the right database was dumped.";
+        rehearsal.add_with_fix(&code::REHEARSE_UNCONFIRMED, "nothing was restored", Some(fix));
+    } else if rehearsal.restored.iter().all(|kind| kind.restored == 0) {
+        let fix = "Check that the right directory was archived. If the backup is incremental, rehearse the full one.";
+        rehearsal.add_with_fix(&code::REHEARSE_UNCONFIRMED, "the archive has no files to restore", Some(fix));
     }
     Ok(())
 }

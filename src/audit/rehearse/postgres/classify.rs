@@ -16,6 +16,8 @@ const UNDEFINED_OBJECT: &str = "42704";
 const UNDEFINED_DATABASE: &str = "3D000";
 /// The errors about a missing table, function, schema, database or other object.
 const UNDEFINED: [&str; 5] = [UNDEFINED_TABLE, "42883", "3F000", UNDEFINED_DATABASE, UNDEFINED_OBJECT];
+/// The errors about a database, schema, table, function or other object that already exists.
+const DUPLICATE: [&str; 5] = ["42P04", "42P06", "42P07", "42723", "42710"];
 
 /// The statements that need something from the machine, and what to do if they fail.
 const DEPENDENT_STATEMENTS: [(&str, &str); 8] = [
@@ -129,6 +131,27 @@ impl Classifier {
     }
 }
 
+/// Returns advice for an error of the dump, if errors of its kind have a usual cause.
+pub(super) fn usual_cause(error: &ServerError) -> Option<&'static str> {
+    let sqlstate = error.sqlstate.as_str();
+    Some(match sqlstate {
+        _ if UNDEFINED.contains(&sqlstate) => {
+            "If the dump was made with `--schema` or `--table`, it lacks the extensions and other objects that it \
+             needs, so dump the whole database. If a function uses a name without its schema, add the schema in the \
+             original database."
+        }
+        _ if DUPLICATE.contains(&sqlstate) => {
+            "The file may contain several dumps. Check that the backup job writes it with `>` instead of `>>`."
+        }
+        "25006" => {
+            "The dump sets `default_transaction_read_only` before it loads the data. Restore it with \
+             `PGOPTIONS='-c default_transaction_read_only=off'`, or dump that database without `--create`."
+        }
+        "42601" => "Check that the backup job writes nothing but the dump into the file, and that nobody edited it.",
+        _ => return None,
+    })
+}
+
 /// Explains an error that depends on what is installed on this machine, or on the sandbox.
 fn machine_fault(error: &ServerError) -> Option<&'static str> {
     let says = |text: &str| memchr::memmem::find(&error.message, text.as_bytes()).is_some();
@@ -136,7 +159,12 @@ fn machine_fault(error: &ServerError) -> Option<&'static str> {
     if matches!(class, "53" | "57") || sqlstate == "54001" {
         return Some("the temporary server ran out of resources or was interrupted, so check the free memory");
     }
-    if let Some((_, advice)) = DEPENDENT_STATEMENTS.iter().find(|(keywords, _)| error.statement.starts_with(keywords)) {
+    // Installing something cannot help if the object already exists. However, the objects that an extension creates
+    // depend on its installed version.
+    let is_created_twice = DUPLICATE.contains(&sqlstate) && !error.statement.starts_with("create extension");
+    if !is_created_twice
+        && let Some((_, advice)) = DEPENDENT_STATEMENTS.iter().find(|(words, _)| error.statement.starts_with(words))
+    {
         return Some(advice);
     }
 

@@ -1,11 +1,11 @@
 //! Turns what the client, the server's log and the row counts say into findings.
 
-use veritar_core::{code, counted};
+use veritar_core::{code, counted, to_usize};
 use veritar_probe::DumpOutline;
 use veritar_verify::document::RestoredTable;
 
 use super::load::{ClientReport, Ending, Target};
-use super::log::ServerLog;
+use super::log::{DumpError, ServerLog};
 use super::rows::{Comparison, Count, Counted};
 use crate::rehearse::{Failure, Rehearsal, listed};
 
@@ -53,14 +53,28 @@ impl Evidence<'_> {
     }
 
     fn report_errors(&self, rehearsal: &mut Rehearsal) {
-        for (description, count) in &self.log.failures {
-            let times = if *count == 1 { String::new() } else { format!(", {count} times") };
-            rehearsal.add(&code::REHEARSE_SQL_ERROR, format!("{description}{times}"));
+        for (index, error) in self.log.failures.iter().enumerate() {
+            let occurrences = match (error.count, self.line_of(error)) {
+                (1, None) => String::new(),
+                (1, Some(line)) => format!(", near line {line}"),
+                (count, None) => format!(", {count} times"),
+                (count, Some(line)) => format!(", {count} times, first near line {line}"),
+            };
+            // Later errors may be mere consequences of the first one, so their usual causes would mislead.
+            let advice = error.advice.filter(|_| index == 0);
+            rehearsal.add_with_fix(&code::REHEARSE_SQL_ERROR, format!("{}{occurrences}", error.description), advice);
         }
         if self.log.further_failures > 0 {
             let errors = counted(self.log.further_failures, "more error");
             rehearsal.add(&code::REHEARSE_SQL_ERROR, format!("the server reported {errors}"));
         }
+    }
+
+    /// Returns the line of the dump in which an error first occurred. The log has no line numbers, so its errors are
+    /// paired with those of the client, provided that both have seen the same number.
+    fn line_of(&self, error: &DumpError) -> Option<u64> {
+        let line = self.client.error_lines.get(to_usize(error.position));
+        line.copied().filter(|_| self.client.server_errors == self.log.errors)
     }
 
     /// Says why an error could have gone unnoticed.
@@ -89,9 +103,9 @@ impl Evidence<'_> {
         match self.client.ending {
             Ending::Complete => None,
             Ending::InTransaction => Some("the dump leaves a transaction open, so its last changes are rolled back"),
-            Ending::Early | Ending::Unlogged | Ending::Abnormal(_) => {
-                Some("psql did not reach the end of the dump, for example because of `\\q`")
-            }
+            Ending::Early | Ending::Unlogged | Ending::Abnormal(_) => Some(
+                "psql did not confirm the end of the dump, for example because of `\\q` or an unfinished statement",
+            ),
         }
     }
 

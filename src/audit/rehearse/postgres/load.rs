@@ -18,6 +18,9 @@ const END_QUERY: &str = "\nSELECT 'end of ' || 'the rehearsed dump: ' || CASE \
     WHEN pg_catalog.current_setting('log_min_messages') <> 'error' THEN 'unlogged' ELSE 'committed' END;\n";
 const END_ANSWER: &[u8] = b"end of the rehearsed dump: ";
 
+/// The lines of this many errors are kept. With `--clean`, each object can cause a harmless error before any other.
+const MAX_ERROR_LINES: usize = 1 << 20;
+
 /// The databases into which a dump is loaded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Target {
@@ -75,6 +78,8 @@ pub(super) struct ClientReport {
     pub(super) ending: Ending,
     /// The number of errors that the server sent to the client.
     pub(super) server_errors: u64,
+    /// The lines in which the statements of the first of these errors end. Only `psql` reports them.
+    pub(super) error_lines: Vec<u64>,
     /// The line of the first command that `psql` itself refused.
     pub(super) refused_line: Option<u64>,
 }
@@ -133,7 +138,7 @@ fn run_pg_restore(
         (1, Some(errors)) => (Ending::Complete, errors),
         _ => (Ending::Abnormal(exit_code), 0),
     };
-    Ok(ClientReport { ending, server_errors, refused_line: None })
+    Ok(ClientReport { ending, server_errors, ..ClientReport::default() })
 }
 
 /// Looks for the answer to [`END_QUERY`].
@@ -167,6 +172,9 @@ impl LineReader for PsqlMessages {
             .any(|command| message.strip_suffix(command).is_some_and(|start| start.ends_with("invalid command ")));
         if message.starts_with("ERROR:") {
             self.0.server_errors += 1;
+            if self.0.error_lines.len() < MAX_ERROR_LINES {
+                self.0.error_lines.push(number.parse().unwrap_or_default());
+            }
         } else if !is_notice && !is_restriction {
             self.0.refused_line.get_or_insert(number.parse().unwrap_or_default());
         }

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use veritar_probe::SqlStatement;
 
-use super::classify::{Classifier, ErrorKind, ServerError};
+use super::classify::{Classifier, ErrorKind, ServerError, usual_cause};
 use crate::rehearse::confinement::{LineReader, Tail};
 
 /// Each entry of the log begins with this text and its SQLSTATE.
@@ -25,6 +25,15 @@ const MAX_DESCRIBED_FAILURES: usize = 10;
 /// This many bytes of a message or a statement are kept.
 const MAX_TEXT_BYTES: usize = 64 << 10;
 
+/// An error that the dump has caused once or several times.
+pub(super) struct DumpError {
+    pub(super) description: String,
+    pub(super) count: u64,
+    /// The number of errors of any kind before the first occurrence.
+    pub(super) position: u64,
+    pub(super) advice: Option<&'static str>,
+}
+
 /// A summary of the log.
 #[derive(Default)]
 pub(super) struct ServerLog {
@@ -32,8 +41,8 @@ pub(super) struct ServerLog {
     pub(super) startup: Tail,
     /// The number of all errors, including harmless ones.
     pub(super) errors: u64,
-    /// The first errors that the dump has caused, each with the number of times that it occurred.
-    pub(super) failures: Vec<(String, u64)>,
+    /// The first errors that the dump has caused.
+    pub(super) failures: Vec<DumpError>,
     /// The number of such errors that are not in `failures`.
     pub(super) further_failures: u64,
     /// The first error that this machine has caused.
@@ -110,6 +119,7 @@ impl LogReader {
         let statement = SqlStatement::parse(&statement.unwrap_or_default());
         let error = ServerError { is_fatal, sqlstate, message, statement };
         let log = &mut self.log;
+        let position = log.errors;
         log.errors += u64::from(!is_fatal);
 
         match self.classifier.classify(&error) {
@@ -120,7 +130,10 @@ impl LogReader {
             ErrorKind::Obstacle(advice) => {
                 log.obstacle = Some(format!("{}; {advice}", self.classifier.describe(&error)))
             }
-            ErrorKind::Failure => log.add_failure(self.classifier.describe(&error)),
+            ErrorKind::Failure => {
+                let description = self.classifier.describe(&error);
+                log.add_failure(DumpError { description, count: 1, position, advice: usual_cause(&error) });
+            }
         }
     }
 }
@@ -142,11 +155,11 @@ impl LineReader for LogReader {
 }
 
 impl ServerLog {
-    fn add_failure(&mut self, description: String) {
-        if let Some((_, count)) = self.failures.iter_mut().find(|(known, _)| *known == description) {
-            *count += 1;
+    fn add_failure(&mut self, error: DumpError) {
+        if let Some(known) = self.failures.iter_mut().find(|known| known.description == error.description) {
+            known.count += 1;
         } else if self.failures.len() < MAX_DESCRIBED_FAILURES {
-            self.failures.push((description, 1));
+            self.failures.push(error);
         } else {
             self.further_failures += 1;
         }

@@ -146,6 +146,21 @@ fn edited_dumps_pass_only_with_all_evidence() {
 }
 
 #[test]
+fn an_object_that_is_created_twice_fails_with_its_line() {
+    if !can_restore_dumps("an_object_that_is_created_twice_fails_with_its_line") {
+        return;
+    }
+    // The harmless error of the DROP and the rows must not shift the line.
+    let collation = "CREATE COLLATION public.c (locale = 'C');";
+    let statements = format!("DROP TABLE public.t;\n{TABLE}\n{ROWS}\n{collation}\n{collation} -- again");
+    let line = as_dump(&statements).lines().position(|line| line.ends_with("again")).unwrap() + 1;
+
+    let report = rehearse(&Rehearsals::new(), &statements, &[]);
+    report.assert(1, &[SQL_ERROR]);
+    assert!(report.text.contains(&format!("line {line}\"")) && report.text.contains("`>>`"), "{}", report.text);
+}
+
+#[test]
 fn a_server_that_is_too_old_is_not_started() {
     let report = rehearse(&Rehearsals::new(), &format!("-- Dumped from database version 99.1\n{TABLE}\n{ROWS}"), &[]);
     report.assert(3, &[NOT_POSSIBLE]);

@@ -6,8 +6,8 @@ use std::process::Command;
 use veritar_testkit::products::databases::mysql_dump;
 use veritar_testkit::tarball::Tarball;
 
-use super::{Rehearsals, Report, accept_all, has_user_namespaces};
-use crate::support::launch::{run, wrapper};
+use super::{Rehearsals, Report, accept_all, as_dump, has_user_namespaces};
+use crate::support::launch::{run, text, wrapper};
 use crate::support::{is_root, program};
 
 /// Runs a script in the directory `site`, and returns a tar of that directory.
@@ -64,6 +64,41 @@ fn a_dump_without_its_engine_is_inconclusive() {
     let report = rehearsals.report(&archive, &["--skip-content", "db.tar"]);
     report.assert(0, &[]);
     assert!(not_tried(&report).contains("db.tar"));
+}
+
+#[test]
+fn a_dump_that_cannot_be_decrypted_is_inconclusive() {
+    let rehearsals = Rehearsals::new();
+    let encrypted = veritar_testkit::encrypt(as_dump("CREATE TABLE public.t (a text);").as_bytes());
+    let with_member =
+        |name| rehearsals.write("site.tar", Tarball::default().file("a", b"text").file(name, &encrypted).end());
+    let archive = with_member("shop.sql.gpg");
+    rehearsals.report(&archive, &[]).assert(3, &["rehearse/not-possible"]);
+    rehearsals.report(&archive, &["--skip-content", "shop.sql.gpg"]).assert(0, &[]);
+    rehearsals.report(with_member("letter.txt.gpg"), &[]).assert(0, &[]);
+}
+
+#[test]
+fn an_empty_dump_among_files_is_named_in_a_warning() {
+    let rehearsals = Rehearsals::new();
+    let archive = site(&rehearsals, "echo text > a.txt; touch shop.dump");
+    assert_eq!(rehearsals.report(&archive, &[]).codes("warning"), ["content/no-backup"]);
+    rehearsals.report(&archive, &["--fail-on", "warning"]).assert(1, &["content/no-backup"]);
+
+    let printed = text(&rehearsals.run(&archive, &[]));
+    assert!(printed.lines().any(|line| line.contains("content/no-backup") && line.contains("shop.dump")), "{printed}");
+}
+
+#[test]
+fn an_incremental_archive_without_files_says_why_it_is_inconclusive() {
+    let rehearsals = Rehearsals::new();
+    // The second line of the state is the time of the last backup. No file has changed since the year 2100.
+    let state = r"sed -i -z '1s/\n.*/\n4102444800/' state";
+    let script = format!("mkdir d; echo text > d/a; tar -g state -cf full.tar d; {state}; tar -g state -cf next.tar d");
+    site(&rehearsals, &script);
+    let report = rehearsals.report(rehearsals.path("site/next.tar"), &[]);
+    report.assert(3, &["rehearse/unconfirmed"]);
+    assert_eq!(report.codes("warning"), ["tar/incremental"]);
 }
 
 const DATABASE: &str = "sqlite3 app.db \"create table t (a, b); create index i on t (a); \
