@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use veritar_core::code::{self, OnError};
+use veritar_core::decode_text;
 use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
 
 use super::name::{ExpectedContent, FileName};
@@ -63,6 +64,8 @@ pub enum ContentKind {
     ShortText,
     /// Content that was changed or replaced in transit, such as a web page or an archive converted to UTF-16.
     Mangled,
+    /// An SQL dump that was converted to UTF-16, as Windows PowerShell 5 does with redirected output.
+    RecodedDump,
     /// Content that is known not to be a backup, such as a long text, a picture or a public key.
     Ordinary,
     /// Binary data of an unknown format.
@@ -198,10 +201,16 @@ fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
         Some(code) if code == &code::SOURCE_NO_ARCHIVE => short_text.unwrap_or(ContentKind::Ordinary),
         Some(code) if code == &code::OPENPGP_NO_MESSAGE => ContentKind::Ordinary,
         Some(code) if code.on_error == OnError::Inconclusive => ContentKind::Unsupported,
+        Some(code) if code == &code::MANGLED_ENCODING && is_dump_once_decoded(head) => ContentKind::RecodedDump,
         Some(_) => ContentKind::Mangled,
         None if is_text => short_text.unwrap_or(ContentKind::Ordinary),
         None => ContentKind::Unknown,
     }
+}
+
+/// Whether `head` is the start of a dump by a known program, once it is converted to UTF-8.
+fn is_dump_once_decoded(head: &[u8]) -> bool {
+    detect_sql_dump(&decode_text(head)).is_some_and(|start| start.program != SqlProgram::Unknown)
 }
 
 /// Whether `head` is text, in UTF-8 or an older encoding.

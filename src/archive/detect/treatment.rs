@@ -43,6 +43,9 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOri
     let (named, found, member) = match (kind, promise) {
         (Kind::Layer | Kind::PossibleLayer | Kind::Tar | Kind::Cpio | Kind::File(_), _) => (Check, Check, Check),
 
+        // Other SQL in UTF-16 may be intact, because the tools of SQL Server write it.
+        (Kind::RecodedDump, _) => (Fail, Fail, Fail),
+
         (Kind::Script, WrappedDump) => (Check, Check, Skip),
         (Kind::Script, _) => (Check, Skip, Skip),
 

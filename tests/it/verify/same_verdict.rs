@@ -163,6 +163,19 @@ fn every_kind_of_file_has_the_same_verdict_in_every_position() {
     }
 }
 
+/// `pg_dump shop > shop.sql` writes such a file in Windows PowerShell 5.
+#[test]
+fn a_dump_in_utf_16_fails_as_a_member_but_a_script_does_not() {
+    let in_utf_16 =
+        |text: &str| -> Vec<u8> { format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect() };
+    let verdict = |text: &str| verdict_of_tar(&site("shop.sql", &in_utf_16(text)), &allowing_unknown());
+
+    let postgres = String::from_utf8(databases::sql_dump().remove(0).content.unwrap()).unwrap();
+    assert_eq!(verdict(&postgres), Verdict::Fail);
+    assert_eq!(verdict(&databases::mysql_dump("shop", "8.0.36")), Verdict::Fail);
+    assert_eq!(verdict(&"CREATE TABLE [dbo].[orders] ([id] int)\r\nGO\r\n".repeat(20)), Verdict::Pass);
+}
+
 #[test]
 fn every_product_has_the_same_verdict_in_every_position() {
     let mut random = Random::new(55);

@@ -29,7 +29,7 @@ use super::postgres::{self, Dump};
 use super::source::Source;
 use super::sqlite::{self, Integrity};
 use super::{Failure, Rehearsal, RehearsalContext, VerifiedArchive, not_possible};
-use survey::{Candidate, Survey, Wanted};
+use survey::{Candidate, Survey, Wanted, is_named_like_dump};
 
 /// The rule sets of backups that consist of nothing but files, dumps and databases.
 const RESTORABLE_RULE_SETS: [&str; 5] = [NO_PRODUCT, "postgres-custom", "postgres-dump", "sql-dump", "sqlite"];
@@ -46,7 +46,6 @@ pub(super) fn rehearse(
 ) -> Result<(), Failure> {
     let outcome = archive.outcome;
     rehearsal.findings.extend(verification::warnings(outcome));
-    rehearsal.findings.extend(verification::unreadable_dumps(outcome));
 
     let scratch = Scratch::create(&context.options.work_parent).map_err(|error| context.options.no_work_dir(&error))?;
     let mut restorer = Restorer { context, rehearsal, scratch: &scratch, skipped: BTreeMap::new() };
@@ -229,6 +228,11 @@ impl Restorer<'_, '_> {
             ContentKind::Tar | ContentKind::Cpio => {
                 self.restore_databases_in(source, place, Wanted::DatabasesAndArchives)
             }
+            // Extracting such a member does not show that it can be restored.
+            kind if kind != ContentKind::Script && is_named_like_dump(path) => Err(not_possible(
+                "the member is named like a dump or database, but veritar cannot read it as one; if it is encrypted, \
+                 give its passphrase or key; to rehearse only the other members, use --skip-content",
+            )),
             _ => Ok(()),
         }
     }

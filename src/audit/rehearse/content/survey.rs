@@ -20,7 +20,7 @@ const CANDIDATE_BYTES: usize = 96;
 /// The reason why a member needs a closer look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Candidate {
-    /// It is a database or a dump.
+    /// It is a database or a dump, or is named like one.
     Database,
     /// It is compressed or encrypted, or is an archive.
     Wrapped,
@@ -96,12 +96,20 @@ impl<'a> Survey<'a> {
             ContentKind::Layer | ContentKind::PossibleLayer | ContentKind::Tar | ContentKind::Cpio => {
                 Some(Candidate::Wrapped)
             }
+            ContentKind::Script => None,
+            _ if is_named_like_dump(path) => Some(Candidate::Database),
             _ => {
                 let is_named_so = split_path(path).1 == TABLE_OF_CONTENTS.as_bytes();
                 (is_named_so && DumpVersions::from_header(&self.head).is_some()).then_some(Candidate::TableOfContents)
             }
         }
     }
+}
+
+/// Whether a name such as `shop.dump` or `shop.sql.gpg` leads a user to expect a dump or a database.
+pub(super) fn is_named_like_dump(path: &[u8]) -> bool {
+    let promise = FileName::new(path).promise();
+    promise.is_backup() && promise != ExpectedContent::Archive
 }
 
 impl Sink for Survey<'_> {

@@ -76,13 +76,20 @@ fn a_dump_that_cannot_be_decrypted_is_inconclusive() {
     rehearsals.report(&archive, &[]).assert(3, &["rehearse/not-possible"]);
     rehearsals.report(&archive, &["--skip-content", "shop.sql.gpg"]).assert(0, &[]);
     rehearsals.report(with_member("letter.txt.gpg"), &[]).assert(0, &[]);
+
+    // The verification lists only the first unreadable member here.
+    let among_others = Tarball::default().file("letter.txt.gpg", &encrypted).file("shop.sql.gpg", &encrypted).end();
+    let archive = rehearsals.write("letters.tar", among_others);
+    rehearsals.report(&archive, &["--limit", "findings-per-code=1"]).assert(3, &["rehearse/not-possible"]);
 }
 
 #[test]
-fn an_empty_dump_among_files_is_named_in_a_warning() {
+fn an_empty_dump_among_files_is_inconclusive() {
     let rehearsals = Rehearsals::new();
     let archive = site(&rehearsals, "echo text > a.txt; touch shop.dump");
-    assert_eq!(rehearsals.report(&archive, &[]).codes("warning"), ["content/no-backup"]);
+    let report = rehearsals.report(&archive, &[]);
+    report.assert(3, &["rehearse/not-possible"]);
+    assert_eq!(report.codes("warning"), ["content/no-backup"]);
     rehearsals.report(&archive, &["--fail-on", "warning"]).assert(1, &["content/no-backup"]);
 
     let printed = text(&rehearsals.run(&archive, &[]));
