@@ -91,6 +91,7 @@ pub(crate) fn series_of(path: &str) -> String {
     // Underscores become hyphens, because `\b` treats an underscore as a letter. `DATE` would miss `Mon` in `shop_Mon`.
     let path = path.replace('_', "-");
     let path = without_extension(&path);
+    let path = without_calendar_words(&path);
     let path = replace(&path, &DATE, "${before}#${after}");
 
     let (directories, name) = path.rsplit_once('/').unwrap_or(("", &path));
@@ -109,6 +110,26 @@ fn without_extension(path: &str) -> String {
         Regex::new(pattern).ok()
     });
     replace(path, &EXTENSION, "${kept}")
+}
+
+/// Removes what automysqlbackup and autopostgresqlbackup write around a date: the time, and the day, week or month. For
+/// example, `shop-week.51.2026-12-20-06h25m.sql` becomes `shop-2026-12-20.sql`.
+fn without_calendar_words(path: &str) -> String {
+    static WORDS: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        let pattern = r"(?ix)
+              # A number after the time is only known to be a week if the name starts with `weekly`.
+              (?<weekly> \b weekly- [^/]* 20[0-9]{2}-[0-9]{2}-[0-9]{2} ) - [0-9]{2}h[0-9]{2}m - [0-9]{1,2} \b
+            | (?: \b week \. [0-9]{1,2} \. )?
+              (?<date> 20[0-9]{2}-[0-9]{2}-[0-9]{2} ) - [0-9]{2}h[0-9]{2}m
+              (?: [.-]
+                  (?: (?:mon|tues|wednes|thurs|fri|satur|sun) day
+                    | january|february|march|april|may|june|july|august|september|october|november|december
+                  ) \b
+              )?
+        ";
+        Regex::new(pattern).ok()
+    });
+    replace(path, &WORDS, "${weekly}${date}")
 }
 
 /// Returns whether a directory name says what was backed up (`web-1`, `7`), as opposed to when (`daily`, `2026`).

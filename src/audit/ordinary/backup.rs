@@ -7,6 +7,7 @@ use veritar_core::{base_name_str, escaped_short, parent_path_str};
 use veritar_verify::document::{ArchiveRecord, Finding, Overall};
 
 use super::grouping::{File, Group, Member};
+use super::renamed;
 use crate::assessment::AuditOptions;
 use crate::record::{AuditedArchive as _, StatedTime, date_in, irregular_end};
 
@@ -234,8 +235,11 @@ fn date_of_directory(directory: &str) -> Option<StatedTime> {
 pub(super) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
     let directories: Vec<&str> = group.members.iter().map(|member| parent_path_str(member.file.path())).collect();
     let shares_directory = directories.len() > 1 && directories.array_windows().all(|[first, second]| first == second);
-    let mut backups: Vec<Backup> =
-        group.members.iter().map(|member| Backup::new(member, !shares_directory, options)).collect();
+    // A job that is still running has not failed. It only counts if the series has no finished backup.
+    let is_finished = |member: &&Member<'_>| !renamed::is_being_written(member.file, options.restore_time);
+    let has_finished = group.members.iter().any(|member| is_finished(&member));
+    let counted = group.members.iter().filter(|member| is_finished(member) || !has_finished);
+    let mut backups: Vec<Backup> = counted.map(|member| Backup::new(member, !shares_directory, options)).collect();
 
     // The sort below is stable, so this order decides between backups of the same time. Comparing the lengths first
     // puts `backup-9.tar` before `backup-10.tar`.

@@ -1,8 +1,8 @@
 //! Sorts the files of an audit into series, and gives each series a name.
 //!
 //! The series are those of [`series`], which all commands share. An audit has read the archives, so it can recognise
-//! two more cases: file names with a counter, and incremental backups that are named differently from their full
-//! backup.
+//! more cases: file names with a counter, files that were [renamed], and incremental backups that are named differently
+//! from their full backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_verify::document::ArchiveRecord;
 
-use super::SkippedFile;
+use super::{SkippedFile, renamed};
 use crate::names::{directory_words, series_of};
 use crate::receipts::name_before_rejection;
 use crate::series::series;
@@ -64,9 +64,10 @@ impl<'a> File<'a> {
         name_before_rejection(self.path()).is_some()
     }
 
-    /// Returns the path that the file has, or would have if `veritar backup` had published it.
+    /// Returns the path that the file has, or would have if its job had succeeded.
     fn intended_path(self) -> &'a str {
-        name_before_rejection(self.path()).unwrap_or(self.path())
+        let path = self.path();
+        name_before_rejection(path).or(renamed::final_path(path)).unwrap_or(path)
     }
 
     fn series_in_receipt(self) -> Option<&'a str> {
@@ -120,7 +121,10 @@ pub(super) fn group<'a>(records: &'a [ArchiveRecord], skipped: &'a [SkippedFile]
     let verified = records.iter().enumerate().map(|(index, record)| File::Verified(index, record));
     let files: Vec<File<'a>> = verified.chain(skipped.iter().map(File::Skipped)).collect();
 
-    let paths = paths_without_counters(&files);
+    let replaced = renamed::replaced_archives(records, skipped);
+    let original_path = |file: &File<'a>| replaced.get(file.path()).copied().unwrap_or(file.intended_path());
+    let original_paths: Vec<&str> = files.iter().map(original_path).collect();
+    let paths = paths_without_counters(&files, &original_paths);
     let backups: Vec<(&str, Option<&str>)> =
         paths.iter().zip(&files).map(|(path, file)| (&**path, file.series_in_receipt())).collect();
     let mut by_key = BTreeMap::<String, Vec<Member<'a>>>::new();
@@ -128,19 +132,21 @@ pub(super) fn group<'a>(records: &'a [ArchiveRecord], skipped: &'a [SkippedFile]
         by_key.entry(key).or_default().push(Member { file, is_incremental: file.is_marked_incremental() });
     }
 
-    by_key.values_mut().for_each(drop_unrelated_files);
+    by_key.values_mut().for_each(|members| drop_unrelated_files(members, &replaced));
     by_key.retain(|_, members| !members.is_empty());
     named(join_levels(by_key))
 }
 
 /// Removes the files that do not look like backups, unless they are named like the archives of their series. An empty
 /// `2026-12-02/db.sql` belongs to `2026-12-01/db.sql`, but the listing `shop.tar.lst` does not belong to `shop.tar`.
-fn drop_unrelated_files(members: &mut Vec<Member<'_>>) {
-    let suffix = |file: File<'_>| split_suffix(base_name_str(file.path())).1.replace(|c: char| c.is_ascii_digit(), "");
+fn drop_unrelated_files(members: &mut Vec<Member<'_>>, replaced: &BTreeMap<&str, &str>) {
+    let suffix =
+        |file: File<'_>| split_suffix(base_name_str(file.intended_path())).1.replace(|c: char| c.is_ascii_digit(), "");
     let is_backup = |file: File<'_>| file.record().is_some() || file.is_rejected();
     let files = members.iter().map(|member| member.file);
     let suffixes: BTreeSet<String> = files.filter(|file| is_backup(*file)).map(suffix).collect();
-    members.retain(|member| is_backup(member.file) || suffixes.contains(&suffix(member.file)));
+    let is_named_like_backup = |file: File<'_>| replaced.contains_key(file.path()) || suffixes.contains(&suffix(file));
+    members.retain(|member| is_backup(member.file) || is_named_like_backup(member.file));
 }
 
 /// Splits a file name before the first dot that a letter follows, as in `shop-1.2` and `.tar.gz`.
@@ -151,15 +157,15 @@ fn split_suffix(name: &str) -> (&str, &str) {
 }
 
 /// Returns the path of each file. A counter is replaced with `#`, which [`series_of`] also writes in place of a date.
-fn paths_without_counters(files: &[File<'_>]) -> Vec<String> {
+fn paths_without_counters(files: &[File<'_>], original_paths: &[&str]) -> Vec<String> {
     let mut by_pattern = BTreeMap::<String, Vec<NumberedFile>>::new();
     for (position, file) in files.iter().enumerate().filter(|(_, file)| file.series_in_receipt().is_none()) {
-        if let Some((pattern, number)) = split_number(file.intended_path()) {
+        if let Some((pattern, number)) = original_paths.get(position).copied().and_then(split_number) {
             by_pattern.entry(pattern).or_default().push(NumberedFile { number, modified: file.modified(), position });
         }
     }
 
-    let mut paths: Vec<String> = files.iter().map(|file| file.intended_path().to_owned()).collect();
+    let mut paths: Vec<String> = original_paths.iter().copied().map(str::to_owned).collect();
     for (pattern, mut numbered) in by_pattern {
         numbered.sort_unstable();
         // In `backup-17.tar`, no word says what the number could identify.

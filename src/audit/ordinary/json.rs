@@ -10,6 +10,7 @@ use super::Series;
 use super::backup::{Backup, Condition};
 use crate::assessment::Audit;
 use crate::render::RestoreStep;
+use crate::restore::DatabaseNames;
 
 /// A series of backups that belongs to no cluster.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -68,7 +69,7 @@ struct SeriesBackup<'a> {
 }
 
 impl<'a> SeriesDocument<'a> {
-    pub(crate) fn of(series: &'a Series, audit: &Audit, records: &[ArchiveRecord]) -> Self {
+    pub(crate) fn of(series: &'a Series, audit: &Audit, records: &[ArchiveRecord], names: &mut DatabaseNames) -> Self {
         let now = audit.options.restore_time;
         Self {
             name: &series.name,
@@ -81,7 +82,7 @@ impl<'a> SeriesDocument<'a> {
             to_restore: series.restored().map(|backup| &*backup.path).collect(),
             lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),
             loss: series.loss(now),
-            steps: series.steps(records, &audit.options.series).into_iter().map(RestoreStep::from).collect(),
+            steps: series.steps(records, &audit.options.series, names).into_iter().map(RestoreStep::from).collect(),
             history: series.backups.iter().map(SeriesBackup::of).collect(),
         }
     }

@@ -12,6 +12,7 @@ mod checks;
 mod cluster_signs;
 mod grouping;
 mod json;
+mod renamed;
 mod schedule;
 mod text;
 mod trends;
@@ -25,7 +26,7 @@ use veritar_verify::document::{ArchiveRecord, Overall};
 
 use crate::assessment::{AuditOptions, Readiness};
 use crate::record::AuditedArchive as _;
-use crate::restore::PlannedRestoreStep;
+use crate::restore::{DatabaseNames, PlannedRestoreStep};
 use backup::{Backup, Condition};
 use cluster_signs::ClusterSign;
 use grouping::Group;
@@ -189,9 +190,14 @@ impl Series {
         Some(format!("all changes after {}{length}", restored.time_text()))
     }
 
-    fn steps(&self, records: &[ArchiveRecord], options: &SeriesOptions) -> Vec<PlannedRestoreStep> {
+    fn steps(
+        &self,
+        records: &[ArchiveRecord],
+        options: &SeriesOptions,
+        names: &mut DatabaseNames,
+    ) -> Vec<PlannedRestoreStep> {
         let archives: Vec<&ArchiveRecord> = self.restored().filter_map(|backup| records.get(backup.record?)).collect();
-        crate::restore::series_steps(&archives, &self.label, &options.secret_options)
+        crate::restore::series_steps(&archives, &self.label, &options.secret_options, names)
     }
 }
 
@@ -233,6 +239,7 @@ impl<'a> AllSeries<'a> {
             SeriesAudit { are_counted: options.series.counts_all || !expects_cluster, ..SeriesAudit::default() };
 
         let is_cluster_certain = self.groups.iter().any(|(_, sign)| matches!(sign, Some(ClusterSign::Proof(_))));
+        let aliases = renamed::aliases(self.groups.iter().map(|(group, _)| group));
         for (group, sign) in &self.groups {
             let is_in_cluster = |(index, record): (usize, &ArchiveRecord)| self.is_in_cluster(index, record);
             if !is_cluster_certain && group.records().any(is_in_cluster) {
@@ -241,7 +248,8 @@ impl<'a> AllSeries<'a> {
             if !self.has_own_backups(group, has_cluster && sign.is_some()) {
                 continue;
             }
-            match self.why_left_out(group) {
+            let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
+            match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
                 Some(reason) => audit.left_out.push((group.name.clone(), reason)),
                 None => audit.listed.extend(checks::check_series(group, *sign, self.records, options)),
             }
@@ -250,6 +258,11 @@ impl<'a> AllSeries<'a> {
         let backups = audit.counted().iter().flat_map(|series| &series.backups);
         let intact = backups.filter(|backup| backup.condition == Condition::Intact).filter_map(|backup| backup.record);
         audit.accepted = intact.collect();
+        for (alias, original) in aliases {
+            if audit.accepted.contains(&original) {
+                audit.accepted.insert(alias);
+            }
+        }
 
         let names = options.series.ignored.iter().chain(&options.series.not_clusters);
         let is_known = |name: &&String| self.groups.iter().any(|(group, _)| group.is_named(name));

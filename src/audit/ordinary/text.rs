@@ -12,6 +12,7 @@ use super::Series;
 use super::backup::{Backup, Condition};
 use crate::assessment::{Audit, Readiness};
 use crate::render::{AuditTextOptions, Explained, styled, word, write_restore_step};
+use crate::restore::DatabaseNames;
 
 /// On a terminal, the report lists at most this many series that do not count, unless it is verbose.
 const MAX_UNCOUNTED: usize = 5;
@@ -35,7 +36,8 @@ pub(crate) fn write_series(
         writeln!(out)?;
     }
     if options.has_steps {
-        counted.iter().try_for_each(|series| write_steps(out, series, audit, records))?;
+        let mut names = DatabaseNames::default();
+        counted.iter().try_for_each(|series| write_steps(out, series, audit, records, &mut names))?;
     }
 
     if !audit.series.are_counted {
@@ -132,8 +134,14 @@ fn write_findings<'a>(
     Ok(())
 }
 
-fn write_steps(out: &mut dyn TextWriter, series: &Series, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
-    let steps = series.steps(records, &audit.options.series);
+fn write_steps(
+    out: &mut dyn TextWriter,
+    series: &Series,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+    names: &mut DatabaseNames,
+) -> io::Result<()> {
+    let steps = series.steps(records, &audit.options.series, names);
     if steps.is_empty() {
         return Ok(());
     }

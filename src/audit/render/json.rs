@@ -13,7 +13,7 @@ use crate::assessment::{Audit, PartKind, Readiness};
 use crate::ordinary::{SeriesAudit, SeriesDocument};
 use crate::packed::PackedRecords;
 use crate::record::AuditedArchive as _;
-use crate::restore::PlannedRestoreStep;
+use crate::restore::{DatabaseNames, PlannedRestoreStep};
 
 /// The readiness of clusters and other series of backups for a restore.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -100,12 +100,18 @@ pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_bl
         let records = records.iter().filter(move |record| record.unverified == Some(state));
         records.map(|record| record.source.as_str()).collect()
     };
+    let mut names = DatabaseNames::default();
     AuditDocument {
         schema: 1,
         tool: Tool::default(),
         verdict: audit.verdict.as_str(),
         sets: audit.sets.iter().map(|set| BackupSet::of(set, records)).collect(),
-        series: audit.series.listed.iter().map(|series| SeriesDocument::of(series, audit, records)).collect(),
+        series: audit
+            .series
+            .listed
+            .iter()
+            .map(|series| SeriesDocument::of(series, audit, records, &mut names))
+            .collect(),
         ignored_series: audit.series.left_out().collect(),
         unread: &audit.unread,
         unidentified: audit.unidentified.iter().filter_map(|index| Some(&*records.get(*index)?.source)).collect(),

@@ -44,12 +44,16 @@ pub(super) struct Dump {
     pub(super) stem: String,
 }
 
+/// Counts how often the steps of a report have used each name for a new database. Several series can hold dumps of the
+/// same database, and their steps may run on the same server.
+#[derive(Default)]
+pub(crate) struct DatabaseNames(BTreeMap<String, usize>);
+
 /// Returns a step for each dump, and one for all SQLite databases.
-pub(super) fn steps(dumps: &[Dump]) -> Vec<PlannedRestoreStep> {
+pub(super) fn steps(dumps: &[Dump], names: &mut DatabaseNames) -> Vec<PlannedRestoreStep> {
     let mut steps = Vec::new();
-    let mut uses = BTreeMap::<String, usize>::new();
     for dump in dumps {
-        let name = new_name(dump, &mut uses);
+        let name = new_name(dump, &mut names.0);
         let mut step = match dump.database.kind {
             DatabaseKind::PostgresServer => postgres_server(dump),
             DatabaseKind::PostgresSql => postgres_sql(dump, &name),

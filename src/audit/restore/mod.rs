@@ -19,6 +19,7 @@ mod successors;
 mod swarm;
 mod ucp;
 
+pub(crate) use databases::DatabaseNames;
 pub(crate) use series::series_steps;
 pub(crate) use successors::is_successor;
 

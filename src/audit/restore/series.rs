@@ -7,7 +7,7 @@ use veritar_archive::FileName;
 use veritar_core::{base_name_str, code, counted, human_bytes, shell_quoted};
 use veritar_verify::document::{ArchiveRecord, Database, DatabaseKind};
 
-use super::databases::{self, Dump};
+use super::databases::{self, DatabaseNames, Dump};
 use super::download::{is_web, without_leading_dash};
 use super::{PlannedRestoreStep, archive};
 
@@ -18,7 +18,12 @@ const GENERIC_RULES: [&str; 7] =
 /// Returns the steps that restore `archives`, which are a full backup and any incremental backups after it.
 ///
 /// `label` names the new directory and databases. `secret_options` are the options that decrypt the archives.
-pub(crate) fn series_steps(archives: &[&ArchiveRecord], label: &str, secret_options: &str) -> Vec<PlannedRestoreStep> {
+pub(crate) fn series_steps(
+    archives: &[&ArchiveRecord],
+    label: &str,
+    secret_options: &str,
+    names: &mut DatabaseNames,
+) -> Vec<PlannedRestoreStep> {
     let Some(newest) = archives.last() else { return Vec::new() };
     let plan = Plan { archives, label, directory: format!("restored-{label}"), secret_options };
 
@@ -28,7 +33,7 @@ pub(crate) fn series_steps(archives: &[&ArchiveRecord], label: &str, secret_opti
         _ => plan.extract_chain(),
     }];
     let dumps = plan.dumps(newest);
-    steps.extend(databases::steps(&dumps));
+    steps.extend(databases::steps(&dumps, names));
     steps.extend(plan.last_step(newest, &dumps));
     steps
 }

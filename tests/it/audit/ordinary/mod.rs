@@ -1,5 +1,6 @@
 //! Audits of series that belong to no cluster, through the program.
 
+mod layouts;
 mod model;
 mod schedules;
 mod steps;

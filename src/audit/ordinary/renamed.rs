@@ -1,0 +1,117 @@
+//! Recognises files that belong to a series although their names differ from those of its archives.
+//!
+//! A job may write `shop.sql.gz.tmp` before it renames the file, or link `latest.sql.gz` to the newest archive.
+//! Ransomware turns `shop.sql.gz` into `shop.sql.gz.locked`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use veritar_core::{base_name_str, parent_path_str};
+use veritar_verify::document::{ArchiveRecord, is_much_smaller};
+
+use super::SkippedFile;
+use super::grouping::{File, Group};
+use crate::names::series_of;
+
+/// The suffixes that programs give a file until they have finished writing it.
+const TEMPORARY_SUFFIXES: [&str; 5] = [".tmp", ".temp", ".part", ".partial", ".inprogress"];
+
+/// A file that has changed within this time may still be open for writing.
+const WRITING_TIME: SignedDuration = SignedDuration::from_mins(10);
+
+/// Words in the name of a link to the newest archive, or in the name of its directory.
+const ALIAS_WORDS: [&str; 4] = ["latest", "last", "current", "newest"];
+
+/// Returns the path that a temporary file gets once it is complete, or `None` if the file is not temporary.
+pub(super) fn final_path(path: &str) -> Option<&str> {
+    TEMPORARY_SUFFIXES.iter().find_map(|suffix| path.strip_suffix(suffix))
+}
+
+/// Whether a file was modified so recently that its job may still be running.
+fn may_be_open(modified: Option<Timestamp>, now: Timestamp) -> bool {
+    modified.is_some_and(|modified| now.duration_since(modified).abs() < WRITING_TIME)
+}
+
+/// Finds the files that have replaced an archive, and are named like it with a further suffix. Returns the path of each
+/// such file, with the path of the archive.
+///
+/// A log can also have such a name, and can outlive its archive. It is told apart by its size and its time.
+pub(super) fn replaced_archives<'a>(
+    records: &[ArchiveRecord],
+    skipped: &'a [SkippedFile],
+) -> BTreeMap<&'a str, &'a str> {
+    let existing = || records.iter().filter(|record| !record.is_deleted);
+    let paths: BTreeSet<&str> = existing().map(|record| &*record.source).collect();
+    let mut last_written = BTreeMap::<(String, &str), &ArchiveRecord>::new();
+    for record in existing() {
+        let last = last_written.entry(pattern(&record.source)).or_insert(record);
+        if record.modified > last.modified {
+            *last = record;
+        }
+    }
+
+    let mut replaced = BTreeMap::new();
+    for file in skipped {
+        let continues_series = |path: &&str| {
+            let last = last_written.get(&pattern(path));
+            last.is_some_and(|last| file.modified >= last.modified && !is_much_smaller(file.bytes, last.bytes))
+        };
+        let is_sidecar = without_suffixes(&file.path).any(|path| paths.contains(path));
+        if !is_sidecar && let Some(original) = without_suffixes(&file.path).find(continues_series) {
+            replaced.insert(&*file.path, original);
+        }
+    }
+    replaced
+}
+
+/// Returns the series of a path and its last extension, which [`series_of`] removes from the name of a tar.
+fn pattern(path: &str) -> (String, &str) {
+    (series_of(path), base_name_str(path).rsplit('.').next().unwrap_or_default())
+}
+
+/// Returns `b/shop.sql.gz`, `b/shop.sql` and `b/shop` for `b/shop.sql.gz.locked`.
+fn without_suffixes(path: &str) -> impl Iterator<Item = &str> {
+    let name_start = path.len() - base_name_str(path).len();
+    path.rmatch_indices('.').take_while(move |(dot, _)| *dot > name_start).filter_map(|(dot, _)| path.get(..dot))
+}
+
+/// Finds the series that are only a link such as `latest.sql.gz`, or a copy in a directory such as `latest`. Returns
+/// the record index of each alias, with that of the original in another series.
+pub(super) fn aliases<'a>(groups: impl Iterator<Item = &'a Group<'a>>) -> BTreeMap<usize, usize> {
+    let mut candidates = Vec::new();
+    let mut originals = BTreeMap::<u64, Vec<(usize, &ArchiveRecord)>>::new();
+    for group in groups {
+        for (index, record) in group.records().filter(|(_, record)| !record.is_deleted) {
+            if !has_alias_word(&record.source) {
+                originals.entry(record.bytes).or_default().push((index, record));
+            } else if group.members.len() == 1 {
+                candidates.push((index, record));
+            }
+        }
+    }
+
+    let with_original = |(index, alias): (usize, &ArchiveRecord)| {
+        let same_size = originals.get(&alias.bytes)?;
+        let (original, _) = same_size.iter().find(|(_, original)| is_same_archive(alias, original))?;
+        Some((index, *original))
+    };
+    candidates.into_iter().filter_map(with_original).collect()
+}
+
+fn has_alias_word(path: &str) -> bool {
+    let names = [base_name_str(path), base_name_str(parent_path_str(path))];
+    let mut words = names.into_iter().flat_map(|name| name.split(|letter: char| !letter.is_ascii_alphanumeric()));
+    words.any(|word| ALIAS_WORDS.iter().any(|known| known.eq_ignore_ascii_case(word)))
+}
+
+/// Compares two archives of the same size. A link has the time of its original, and a copy has its name.
+fn is_same_archive(alias: &ArchiveRecord, original: &ArchiveRecord) -> bool {
+    let has_same_time = alias.modified.is_some() && alias.modified == original.modified;
+    let has_same_name = base_name_str(&alias.source) == base_name_str(&original.source);
+    alias.verdict == original.verdict && (has_same_time || has_same_name)
+}
+
+/// Whether a file is the temporary file of a job that may still be running.
+pub(super) fn is_being_written(file: File<'_>, now: Timestamp) -> bool {
+    final_path(file.path()).is_some() && may_be_open(file.modified(), now)
+}

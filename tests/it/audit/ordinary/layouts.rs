@@ -1,0 +1,67 @@
+//! Directories as common backup scripts, interrupted jobs and ransomware leave them.
+
+use serde_json::json;
+
+use super::{audit, codes, names, three_nights_and};
+use crate::support::at;
+
+#[test]
+fn a_renamed_or_unfinished_file_is_a_failed_backup_of_its_series() {
+    const FAILED: &[&str] = &["audit/newest-failed"];
+    const RANDOM: &str = "head -c 44000 /dev/zero | tr '\\0' '\\377'";
+    const TRUNCATED: &str = "head -c 200 dump";
+    let cases = [
+        (RANDOM, "04.sql.gz.locked", "03:00", FAILED),
+        (RANDOM, "04.sql.gz.id-7.[a@example.com].xyz", "03:00", FAILED),
+        (TRUNCATED, "04.sql.gz.tmp", "03:00", FAILED),
+        // The job is still running.
+        (TRUNCATED, "05.sql.gz.tmp", "07:59", &[]),
+        // A later run has succeeded.
+        (TRUNCATED, "02.sql.gz.part", "03:00", &[]),
+        // These are a sidecar file, and a log that has outlived its archive.
+        (RANDOM, "03.sql.gz.lst", "03:00", &[]),
+        ("echo done", "04.sql.gz.log", "03:00", &[]),
+    ];
+    for (content, ending, time, expected) in cases {
+        let shell = three_nights_and(&format!(
+            "rm b/*; cp {} dump; for day in 1 2 3; do cp dump b/db-2030-01-0$day.sql.gz; done
+             file='b/db-2030-01-{ending}'; {content} > \"$file\"; touch -d 2030-01-05T{time}Z \"$file\"",
+            at("good/shop.sql.gz")
+        ));
+        let (_, report) = audit(&shell, "");
+        let series = &report["series"][0];
+        assert_eq!((names(&report), &*codes(series)), (vec!["db-*.sql.gz"], expected), "{ending}");
+        assert_eq!(series["to_restore"], json!(["b/db-2030-01-03.sql.gz"]), "{ending}");
+    }
+}
+
+#[test]
+fn the_calendar_words_of_automysqlbackup_do_not_split_a_series() {
+    let shell = three_nights_and(
+        "rm b/*; night daily/a/a_2030-01-04_06h25m.Friday.tgz weekly/a/a_week.52.2029-12-29_06h25m.tgz
+         night b_2029-12-01_06h25m.December.b.tgz b_2030-01-01_06h26m.January.b.tgz
+         night weekly_c_2029-12-22_06h25m_51.tgz weekly_c_2029-12-29_06h25m_52.tgz d_2030-01-04_06h25m_{1,2}.tgz",
+    );
+    assert_eq!(names(&audit(&shell, "").1), ["a-*", "b-*.b", "d-*-1", "d-*-2", "weekly-c-*"]);
+}
+
+#[test]
+fn a_link_to_an_archive_is_not_a_series() {
+    let shell = three_nights_and(
+        "night shop-2030-01-04.tar.gz; ln -s shop-2030-01-04.tar.gz b/latest.tar.gz
+         seq 9999 > data/orders; night wiki-latest.tar.gz",
+    );
+    let (exit, report) = audit(&shell, "");
+    assert_eq!((exit, names(&report)), (0, vec!["shop-*", "wiki-latest"]));
+    assert_eq!(report["ignored_series"], json!(["latest"]));
+    assert!(report["archives"].as_array().unwrap().iter().all(|archive| archive["verdict"] == "pass"));
+}
+
+#[test]
+fn two_series_are_restored_into_different_databases() {
+    let dump = at("good/shop.sql.gz");
+    let shell = three_nights_and(&format!("rm b/*; for host in one two; do mkdir b/$host; cp {dump} b/$host; done"));
+    let (_, report) = audit(&shell, "");
+    let text = shell.run(super::AUDIT).1;
+    assert!(text.contains("shop_restored2") && report["series"][1]["steps"].to_string().contains("shop_restored2"));
+}
