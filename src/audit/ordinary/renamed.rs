@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_archive::FileName;
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_verify::document::{ArchiveRecord, is_much_smaller};
 
@@ -15,6 +16,30 @@ use crate::names::series_of;
 
 /// The suffixes that programs give a file until they have finished writing it.
 const TEMPORARY_SUFFIXES: [&str; 5] = [".tmp", ".temp", ".part", ".partial", ".inprogress"];
+
+/// The suffixes of logs, listings, checksums, signatures and other files that only describe an archive.
+const DESCRIBING_SUFFIXES: [&str; 20] = [
+    "asc",
+    "b3",
+    "err",
+    "hold",
+    "idx",
+    "index",
+    "json",
+    "list",
+    "lock",
+    "log",
+    "lst",
+    "md5",
+    "md5sum",
+    "par2",
+    "sha1",
+    "sha256",
+    "sha256sum",
+    "sha512",
+    "sig",
+    "txt",
+];
 
 /// A file that has changed within this time may still be open for writing.
 const WRITING_TIME: SignedDuration = SignedDuration::from_mins(10);
@@ -35,7 +60,8 @@ fn may_be_open(modified: Option<Timestamp>, now: Timestamp) -> bool {
 /// Finds the files that have replaced an archive, and are named like it with a further suffix. Returns the path of each
 /// such file, with the path of the archive.
 ///
-/// A log can also have such a name, and can outlive its archive. It is told apart by its size and its time.
+/// A log can also have such a name, and can outlive its archive. It is told apart by its size and its time. If no archive
+/// of the series is left to compare with, only its suffix can show that a file is harmless.
 pub(super) fn replaced_archives<'a>(
     records: &[ArchiveRecord],
     skipped: &'a [SkippedFile],
@@ -52,16 +78,26 @@ pub(super) fn replaced_archives<'a>(
 
     let mut replaced = BTreeMap::new();
     for file in skipped {
-        let continues_series = |path: &&str| {
-            let last = last_written.get(&pattern(path));
-            last.is_some_and(|last| file.modified >= last.modified && !is_much_smaller(file.bytes, last.bytes))
-        };
-        let is_sidecar = without_suffixes(&file.path).any(|path| paths.contains(path));
-        if !is_sidecar && let Some(original) = without_suffixes(&file.path).find(continues_series) {
-            replaced.insert(&*file.path, original);
+        if without_suffixes(&file.path).any(|path| paths.contains(path)) {
+            continue;
         }
+        let with_last = |path: &'a str| Some((path, last_written.get(&pattern(path))?));
+        let original = match without_suffixes(&file.path).find_map(with_last) {
+            Some((path, last)) => {
+                let continues_series = file.modified >= last.modified && !is_much_smaller(file.bytes, last.bytes);
+                continues_series.then_some(path)
+            }
+            None if has_describing_suffix(&file.path) => None,
+            None => without_suffixes(&file.path).find(|path| FileName::new(path.as_bytes()).promise().is_backup()),
+        };
+        replaced.extend(original.map(|original| (&*file.path, original)));
     }
     replaced
+}
+
+fn has_describing_suffix(path: &str) -> bool {
+    let suffix = path.rsplit('.').next().unwrap_or_default();
+    DESCRIBING_SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix))
 }
 
 /// Returns the series of a path and its last extension, which [`series_of`] removes from the name of a tar.

@@ -27,7 +27,8 @@ pub struct AuditDocument<'a> {
     /// The series of backups that belong to no cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     series: Vec<SeriesDocument<'a>>,
-    /// Series that were left out with an option, or that were ended with `veritar series --end`.
+    /// Series that were left out with an option, that were ended with `veritar series --end`, or that are only a link
+    /// to an archive of another series.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ignored_series: Vec<&'a str>,
     /// Files and directories that could not be read, each with the reason.

@@ -36,6 +36,18 @@ fn a_renamed_or_unfinished_file_is_a_failed_backup_of_its_series() {
 }
 
 #[test]
+fn a_series_whose_archives_were_all_renamed_is_not_ready() {
+    let shell = three_nights_and(
+        "night shop-2030-01-04.tar.gz; echo done > b/old-2029-01-01.tar.gz.log
+         for day in 3 4; do head -c 9000 /dev/zero | tr '\\0' '\\377' > b/db-2030-01-0$day.sql.gz.locked; done",
+    );
+    let (exit, report) = audit(&shell, "");
+    assert_eq!((exit, names(&report)), (1, vec!["db-*.sql.gz", "shop-*"]));
+    assert_eq!(codes(&report["series"][0]), ["audit/newest-failed"]);
+    assert_eq!(audit(&shell, "--ignore-series db").0, 0);
+}
+
+#[test]
 fn the_calendar_words_of_automysqlbackup_do_not_split_a_series() {
     let shell = three_nights_and(
         "rm b/*; night daily/a/a_2030-01-04_06h25m.Friday.tgz weekly/a/a_week.52.2029-12-29_06h25m.tgz
