@@ -438,6 +438,32 @@ codes! {
         "Sequoia's `sq` adds padding to hide the length of the content. Programs ignore the padding.",
         "No action is needed.";
 
+    // --- age ---
+    AGE_SECRET_MISSING = "age/secret-missing", Error, Inconclusive,
+        "a passphrase or identity is needed",
+        "The file is encrypted with age, so nothing inside it was checked.",
+        "Give the passphrase with `--passphrase-file`, or the identity file with `--secret-key`.";
+    AGE_SECRET_WRONG = "age/secret-wrong", Error, Inconclusive,
+        "no passphrase or identity opens the file",
+        "Either the file was encrypted for another passphrase or identity, or its header is damaged. These two causes cannot be told apart.",
+        "Give the passphrase or identity that was in use when the backup was made.";
+    AGE_UNSUPPORTED = "age/unsupported", Error, Inconclusive,
+        "the file uses a feature of age that is not supported",
+        "veritar opens files that are encrypted with a passphrase or for an X25519 recipient. It does not support SSH keys, plugins or other types of recipient.",
+        "Decrypt the file with age, as in `age --decrypt --identity KEY FILE | veritar verify -`. Check the exit status of age, too.";
+    AGE_MALFORMED = "age/malformed", Error, Fail,
+        "the header or armor of an age file is damaged",
+        "age will refuse to decrypt the file.",
+        "Copy the file again from its source, or use another backup.";
+    AGE_TRUNCATED = "age/truncated", Error, Fail,
+        "age file is truncated",
+        "The end of the encrypted data is missing. The backup was interrupted, the disk was full, or a copy ended early.",
+        "Copy the file again from its source, or run the backup again.";
+    AGE_INTEGRITY = "age/integrity", Error, Fail,
+        "age file fails its authentication",
+        "The encrypted data was changed, truncated or extended. age will stop at this position.",
+        "Copy the file again from its source, or use another backup.";
+
     // --- tar ---
     TAR_TRUNCATED = "tar/truncated", Error, Fail,
         "archive is truncated inside a member",
@@ -662,7 +688,45 @@ codes! {
         "Less than 32 KiB of trailing data may be harmless, because old programs fill up the last block of an archive with leftover bytes. Trailing data of 32 KiB or more may be another archive, which veritar has not checked. In that case, the finding is an error.",
         "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
 
+    // --- zip ---
+    ZIP_TRUNCATED = "zip/truncated", Error, Fail,
+        "zip file is truncated",
+        "The end of a zip file holds its central directory, which lists the members. Most programs cannot open the file without it.",
+        "Copy the file again from its source, or run the backup again. Check for a full disk.";
+    ZIP_DAMAGED = "zip/damaged", Error, Fail,
+        "zip file is damaged",
+        "A header or the compressed data of a member is not valid.",
+        "Copy the file again from its source, or use another backup.";
+    ZIP_CHECKSUM = "zip/checksum", Error, Fail,
+        "a zip member does not match its checksum or size",
+        "The content of the member has changed since the zip file was written.",
+        "Copy the file again from its source, or use another backup.";
+    ZIP_DIRECTORY = "zip/directory-mismatch", Error, Fail,
+        "the central directory differs from the local headers",
+        "A zip file describes each member twice: before its content, and in the central directory at the end. Programs that trust only one of the two will see different files.",
+        "Copy the file again from its source, or use another backup.";
+    ZIP_OVERLAP = "zip/overlap", Error, Fail,
+        "zip members overlap",
+        "Several members share the same bytes. No backup program writes this, and such a file can expand to an enormous size.",
+        "Do not extract this file. Find out where it came from.";
+    ZIP_UNSUPPORTED = "zip/unsupported", Error, Inconclusive,
+        "a zip member is encrypted, or uses an unsupported method",
+        "The content of this member was not checked. veritar reads the methods stored, deflate, bzip2, zstd and xz.",
+        "Extract the file with `7zz x`, and verify the resulting directory.";
+    ZIP_EXTRA_DATA = "zip/extra-data", Warning, Fail,
+        "zip file has data that belongs to no member",
+        "A self-extracting archive begins with a program. Otherwise, the data may be a message that was mixed into the file, or the remains of an earlier file.",
+        "Check the command that wrote the file.";
+    ZIP_NO_METADATA = "zip/metadata-unavailable", Info, Fail,
+        "the modes and types of zip members were not available",
+        "A zip file stores them at its end. The input could only be read from start to end, so each member was treated as a regular file or a directory.",
+        "If you need modes and symbolic links, save the zip file to a disk and give its path.";
+
     // --- volumes ---
+    VOLUME_PART_MISSING = "volume/part-missing", Error, Fail,
+        "a part of a split archive is missing",
+        "The parts that `split` writes are numbered without gaps. Without one of them, the archive cannot be restored completely.",
+        "Copy the missing part from its source. If it is lost, `veritar repair` salvages what it can.";
     VOLUME_SEQUENCE = "volume/sequence", Error, Fail,
         "volume is missing or in the wrong order",
         "A volume does not continue where the previous one ended, so the remaining members were not read.",
@@ -1196,6 +1260,22 @@ codes! {
         "SQLite database lacks a table",
         "The file is a valid database, but not the expected one. One possible cause is a wrong path in the backup command, because sqlite3 creates an empty database if the path does not exist.",
         "Use an older backup, and check the database path in the backup command.";
+    REDIS_TRUNCATED = "redis/truncated", Error, Fail,
+        "Redis snapshot is truncated",
+        "The file lacks its end marker, so Redis will refuse to start with it. The disk was full, or the file was copied while it was being written.",
+        "Use another backup. To make a complete copy, run `redis-cli --rdb FILE`.";
+    REDIS_CHECKSUM = "redis/checksum", Error, Fail,
+        "Redis snapshot does not match its checksum",
+        "The file has changed since Redis wrote it, so Redis will refuse to start with it.",
+        "Copy the file again from its source, or use another backup.";
+    REDIS_HEADER = "redis/header", Error, Fail,
+        "Redis snapshot has no valid header",
+        "Either the start of the file is damaged, or the file is not an RDB file.",
+        "Use another backup, and check the command that wrote the file.";
+    REDIS_NO_CHECKSUM = "redis/no-checksum", Warning, Fail,
+        "Redis snapshot has no checksum",
+        "The file has its end marker, but changed bytes cannot be detected.",
+        "Set `rdbchecksum yes` in the configuration of Redis.";
     GIT_BUNDLE = "git/damaged-bundle", Error, Fail,
         "Git bundle is damaged",
         "Git will refuse to clone or fetch from the bundle, so the repository cannot be restored. `git bundle verify` may still pass, because it does not read the objects.",
