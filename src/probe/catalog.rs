@@ -3,7 +3,7 @@
 use crate::kind::ProbeKind;
 use crate::{
     archive, bbolt, checksums, digest, docker_inspect, duplicity, etcd_snapshot, git_bundle, image, json, mydumper,
-    pki, postgres, raft, registry, secrets, sql_dump, sqlite, swarm_state, text,
+    pki, postgres, raft, redis, registry, secrets, sql_dump, sqlite, swarm_state, text,
 };
 
 /// Every kind of probe, in alphabetical order.
@@ -35,6 +35,7 @@ pub const PROBES: &[&ProbeKind] = &[
     &pki::PRIVATE_KEY,
     &raft::RAFT_LOG,
     &raft::RAFT_SNAPSHOT,
+    &redis::KIND,
     &registry::BLOB,
     &registry::ID_BLOB,
     &registry::LINK,

@@ -67,6 +67,7 @@ mod pki;
 mod postgres;
 mod protobuf;
 mod raft;
+mod redis;
 mod reference_graph;
 mod registry;
 mod restored;

@@ -27,7 +27,7 @@ pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
     "dtr-images", "dtr", "duplicity", "etcd-backup-restore", "etcd-data", "etcd-snapshot", "gitlab-settings", "gitlab", "harbor-settings", "hashicorp", "home-assistant-partial",
     "home-assistant-protected", "home-assistant", "k0s", "k3s-snapshots", "k3s", "mke-4", "msr-3", "msr-4-velero", "msr-4", "mydumper", "none",
     "oci-layout", "openshift-resources", "openshift", "pgbackrest", "postgres-custom", "postgres-data", "postgres-dump",
-    "postgres-part", "postgres", "registry", "skopeo-dir", "sql-dump", "sqlite", "swarm-legacy", "swarm-node", "swarm-worker",
+    "postgres-part", "postgres", "redis", "registry", "skopeo-dir", "sql-dump", "sqlite", "swarm-legacy", "swarm-node", "swarm-worker",
     "swarm", "ucp-1.1", "ucp-2.0", "ucp-2.1", "ucp-3.0", "ucp-3.2", "ucp-volumes", "ucp", "velero",
 };
 
@@ -40,7 +40,7 @@ pub fn built_in_rules() -> &'static [Arc<RuleSet>] {
 
 /// Returns the rule sets for single files, such as SQL dumps. Such a file is treated as an archive with one member.
 pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
-    ["bbolt", "etcd-snapshot", "postgres-custom", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
+    ["bbolt", "etcd-snapshot", "postgres-custom", "redis", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
 }
 
 /// Returns whether a built-in rule set exists for `product`. It searches the text, so no rule file has to be parsed.

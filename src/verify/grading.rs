@@ -40,7 +40,7 @@ impl Grading {
         if code == &code::ENTRY_LINK_OUTSIDE {
             // A directory is not extracted, so its links cannot lead anywhere unexpected.
             self.format == Some(Format::Folder)
-        } else if code == &code::SQL_TRUNCATED || code == &code::SQLITE_TRUNCATED {
+        } else if [&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED, &code::REDIS_TRUNCATED].contains(&code) {
             // A truncated layer already explains why the dump inside it is truncated.
             self.format == Some(Format::File) && !self.is_complete
         } else if code == &code::RULES_NONE {

@@ -13,6 +13,7 @@
 
 mod content;
 mod name;
+mod redis;
 mod sql_dump;
 mod sql_words;
 mod treatment;
@@ -21,6 +22,7 @@ use veritar_envelope::is_bbolt;
 
 pub use content::{ContentKind, HEAD_BYTES, classify};
 pub use name::{ExpectedContent, FileName};
+pub use redis::{RDB_HEADER_BYTES, rdb_version};
 pub use sql_dump::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump, may_start_sql_dump};
 pub use treatment::{ContentOrigin, Treatment, treatment};
 
@@ -35,6 +37,8 @@ pub enum SingleFile {
     Sqlite,
     /// A dump by `pg_dump --format custom`.
     PostgresDump,
+    /// A snapshot of Redis or Valkey.
+    RedisSnapshot,
 }
 
 impl SingleFile {
@@ -52,6 +56,7 @@ impl SingleFile {
             Self::SqlDump => "SQL dump",
             Self::Sqlite => "SQLite database",
             Self::PostgresDump => "PostgreSQL dump",
+            Self::RedisSnapshot => "Redis snapshot",
         }
     }
 
@@ -62,6 +67,8 @@ impl SingleFile {
             Some(Self::Sqlite)
         } else if is_postgres_dump(head) {
             Some(Self::PostgresDump)
+        } else if redis::is_redis_snapshot(head) {
+            Some(Self::RedisSnapshot)
         } else {
             None
         }

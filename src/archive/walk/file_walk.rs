@@ -47,6 +47,7 @@ impl SingleFile {
             Self::SqlDump => b"database-dump.sql",
             Self::Sqlite => b"database.sqlite",
             Self::PostgresDump => b"database.pgdump",
+            Self::RedisSnapshot => b"database.rdb",
         }
     }
 
@@ -59,7 +60,7 @@ impl SingleFile {
                 let available = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
                 if available > MAX_SIZED_DUMP_BYTES { UNKNOWN_SIZE } else { available as u64 }
             }
-            Self::PostgresDump => UNKNOWN_SIZE,
+            Self::PostgresDump | Self::RedisSnapshot => UNKNOWN_SIZE,
             Self::Sqlite => sqlite_size(source.peek(SQLITE_HEADER_BYTES)?).unwrap_or(UNKNOWN_SIZE),
         };
         let max_bytes = (self == Self::EtcdSnapshot).then_some(size.saturating_add(MAX_EXCESS_BYTES));

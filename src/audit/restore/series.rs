@@ -12,8 +12,8 @@ use super::download::{is_web, without_leading_dash};
 use super::{PlannedRestoreStep, archive};
 
 /// The rule sets whose backups need no program of a particular product. `none` describes any archive.
-const GENERIC_RULES: [&str; 7] =
-    ["none", "bbolt", "etcd-snapshot", "postgres-custom", "postgres-dump", "sql-dump", "sqlite"];
+const GENERIC_RULES: [&str; 8] =
+    ["none", "bbolt", "etcd-snapshot", "postgres-custom", "postgres-dump", "redis", "sql-dump", "sqlite"];
 
 /// Returns the steps that restore `archives`, which are a full backup and any incremental backups after it.
 ///

@@ -7,7 +7,7 @@ const report = JSON.parse(document.getElementById("data").textContent);
 const PARTS = {
   swarm: "Swarm", ucp: "UCP", dtr: "DTR metadata", images: "DTR images", registry: "DTR images", mke: "MKE 4", msr: "MSR 4",
   etcd: "etcd", duplicity: "duplicity", gitlab: "GitLab", hashicorp: "HashiCorp", "home-assistant": "Home Assistant", openshift: "OpenShift",
-  postgres: "PostgreSQL", sql: "SQL dump", sqlite: "SQLite", velero: "Velero",
+  postgres: "PostgreSQL", redis: "Redis", sql: "SQL dump", sqlite: "SQLite", velero: "Velero",
 };
 
 /** The look of each verdict, status and severity. */

@@ -26,6 +26,7 @@ mod private_key;
 pub mod raft;
 mod raft_log;
 mod raft_snapshot;
+mod redis_rdb;
 pub mod registry;
 mod registry_tags;
 mod saved_images;

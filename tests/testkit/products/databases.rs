@@ -311,6 +311,27 @@ pub fn mydumper() -> Vec<Member> {
     ]
 }
 
+/// A snapshot of Redis 5 with one key.
+pub fn redis_snapshot() -> Vec<u8> {
+    /// The polynomial of CRC-64/REDIS, with its bits reversed.
+    const POLYNOMIAL: u64 = 0x95AC_9329_AC4B_C9B5;
+
+    let content = b"REDIS0009\xFE\x00\x00\x05bread\x03rye\xFF";
+    let mut checksum = 0;
+    for byte in content {
+        checksum ^= u64::from(*byte);
+        for _ in 0..8 {
+            checksum = (checksum >> 1) ^ if checksum & 1 == 1 { POLYNOMIAL } else { 0 };
+        }
+    }
+    [&content[..], &checksum.to_le_bytes()].concat()
+}
+
+/// The only member of a snapshot of Redis.
+pub fn redis() -> Vec<Member> {
+    vec![file("database.rdb", redis_snapshot())]
+}
+
 /// The only member of an SQLite database, with one table.
 pub fn sqlite_database() -> Vec<Member> {
     vec![file("database.sqlite", sqlite("goods", &["bread", "salt"]))]

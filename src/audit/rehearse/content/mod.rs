@@ -221,6 +221,10 @@ impl Restorer<'_, '_> {
                 self.skip("loading the etcd or bbolt database", place);
                 Ok(())
             }
+            ContentKind::File(SingleFile::RedisSnapshot) => {
+                self.skip("loading the Redis snapshot", place);
+                Ok(())
+            }
             ContentKind::Tar | ContentKind::Cpio if place.depth > self.context.options.read.limits.nested_archives => {
                 self.skip("any databases in the deeply nested archive", place);
                 Ok(())

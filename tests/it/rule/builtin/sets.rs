@@ -57,6 +57,7 @@ pub const GOOD: &[(&str, Good)] = &[
     ("postgres-data", databases::postgres_data),
     ("postgres-dump", databases::postgres_dump),
     ("postgres-part", databases::postgres_part),
+    ("redis", databases::redis),
     ("skopeo-dir", containers::skopeo_dir),
     ("sql-dump", databases::sql_dump),
     ("sqlite", databases::sqlite_database),
@@ -869,6 +870,9 @@ const CASES: &[Case] = &[
     }),
     case(&["postgres-custom"], "server-version", "rule/capture-conflict", |members| {
         members.append(&mut custom_dump("shop", "15.17"));
+    }),
+    case(&["redis"], "snapshot", "redis/truncated", |members| {
+        each(members, "database.rdb", |snapshot| snapshot.content.as_mut().unwrap().truncate(15));
     }),
     case(&["sqlite"], "database", "sqlite/damaged-pages", |members| {
         each(members, "database.sqlite", |database| database.content.as_mut().unwrap()[512..].fill(0));
