@@ -13,7 +13,7 @@ use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::document::Overall;
-use veritar_verify::{Outcome, Verdict};
+use veritar_verify::{Outcome, PARTS_DETAIL, Verdict};
 
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
@@ -292,6 +292,9 @@ fn count_entries(count: u64) -> String {
 /// Writes the table of facts that follows the first line of a report.
 fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     write_layer_facts(out, outcome)?;
+    if let Some(parts) = describe_parts(outcome) {
+        write_row(out, "parts", &parts)?;
+    }
     write_size_and_digests(out, outcome)?;
     write_comparisons(out, outcome)?;
     write_content_facts(out, outcome)?;
@@ -310,13 +313,25 @@ fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<
             continue;
         };
         let mut value = integrity.as_str().to_owned();
-        for (name, detail) in layer.details.iter().filter(|(_, detail)| !detail.is_empty()) {
+        for (name, detail) in layer.details.iter().filter(|(name, detail)| !detail.is_empty() && *name != PARTS_DETAIL)
+        {
             // Writing to a string cannot fail.
             let _ = write!(value, ", {name} {}", escaped_message(detail));
         }
         write_row(out, layer.format, &value)?;
     }
     Ok(())
+}
+
+/// Names the parts of a split archive, as in `3 parts (site.tar.aa to site.tar.ac)`.
+pub(crate) fn describe_parts(outcome: &Outcome) -> Option<String> {
+    let parts = outcome.parts();
+    let names = match parts.as_slice() {
+        [] => return None,
+        [only] => (*only).to_owned(),
+        [first, .., last] => format!("{first} to {last}"),
+    };
+    Some(format!("{} ({})", counted(parts.len(), "part"), escaped_message(&names)))
 }
 
 fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {

@@ -6,6 +6,7 @@
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use veritar_archive::{Volume, VolumeLog, join_volumes};
 use veritar_core::{Finding, Location, code};
@@ -19,6 +20,7 @@ use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
 use crate::search::Exclusions;
+use crate::split::SplitArchive;
 
 /// An archive to read, together with its name in reports.
 pub struct Archive {
@@ -30,6 +32,8 @@ pub struct Archive {
     pub(crate) location: Option<ArchivePath>,
     /// The locations of the volumes, if the archive consists of several.
     pub(crate) volume_locations: Vec<ArchivePath>,
+    /// The parts of the archive, if `split` has written it.
+    pub(crate) split: Option<Arc<SplitArchive>>,
     /// The cache of checksum lists and directory listings, which several archives can share.
     pub(crate) lists: Arc<FolderChecksums>,
     pub(crate) records: Vec<Record>,
@@ -77,6 +81,14 @@ impl Input {
         };
         opened.map(|opened| (opened.source, opened.bytes))
     }
+
+    fn volumes(&self) -> Option<&VolumeLog> {
+        match self {
+            Self::Volumes(_, log) => Some(log),
+            Self::Hashed(hashed) => hashed.input.volumes(),
+            Self::Path(_) | Self::Object(_) | Self::Source(_) => None,
+        }
+    }
 }
 
 impl Archive {
@@ -87,6 +99,7 @@ impl Archive {
             input,
             location: None,
             volume_locations: Vec::new(),
+            split: None,
             lists: Arc::default(),
             records: Vec::new(),
             is_directory: false,
@@ -98,16 +111,15 @@ impl Archive {
         }
     }
 
-    /// Refers to the file, pipe or device at `path`.
+    /// Refers to the file, pipe or device at `path`. If the file is the first of the parts that `split` has made of an
+    /// archive, such as `site.tar.gz.aa`, it stands for all of them.
     ///
     /// Regular files are memory-mapped. When the first one is opened, a process-wide handler for SIGBUS is installed,
     /// so that a file that is truncated meanwhile is reported as an error instead of killing the process. Faults
     /// outside these maps go to the handler that was there before.
     #[must_use]
     pub fn at(path: &Path) -> Self {
-        let archive =
-            Self::new(path.to_string_lossy().into_owned(), Some(path.to_owned()), Input::Path(path.to_owned()));
-        Self { location: Some(ArchivePath::File(path.to_owned())), ..archive }
+        Self::of(&ArchivePath::from(path))
     }
 
     /// Refers to the object at `url`. This sends a request to the store. If the request fails, the error is returned
@@ -117,12 +129,44 @@ impl Archive {
         Self::of(&ArchivePath::from(url.clone()))
     }
 
-    /// Refers to the archive at `path`. For an object, this sends a request to the store.
+    /// Refers to the archive at `path`, and joins its parts if it has any. For an object, this sends a request to the
+    /// store.
     #[doc(hidden)]
     pub fn of(path: &ArchivePath) -> Self {
+        match SplitArchive::find(path) {
+            Some(split) => Self::of_parts(path, split),
+            None => Self::of_file(path),
+        }
+    }
+
+    /// Joins the parts of `split`. The first of them is at `path`.
+    fn of_parts(path: &ArchivePath, split: SplitArchive) -> Self {
+        let into_volume = |path: ArchivePath| Volume {
+            name: path.name(),
+            open: Box::new(move || Self::of_file(&path).input.open().map(|(source, _)| source)),
+        };
+        let parts = split.parts_and_gaps().map(|part| part.map(|part| into_volume(part.path.clone()))).collect();
+        let part_bytes = split.parts().first().map_or(0, |first| first.bytes);
+        let (source, log) = VolumeLog::of_parts(parts, part_bytes, split.findings());
+
+        let archive = Self::new(path.name(), Some(split.joined_name().into()), Input::Volumes(source, log));
+        Self {
+            location: Some(path.clone()),
+            volume_locations: split.paths_with_own_checksums(),
+            split: Some(Arc::new(split)),
+            ..archive
+        }
+    }
+
+    /// Refers to exactly the file at `path`, even if it is the first part of a split archive.
+    #[doc(hidden)]
+    pub fn of_file(path: &ArchivePath) -> Self {
         match path {
             ArchivePath::StandardInput => Self::from_reader(&path.name(), io::stdin()),
-            ArchivePath::File(file) => Self::at(file),
+            ArchivePath::File(file) => {
+                let archive = Self::new(path.name(), Some(file.clone()), Input::Path(file.clone()));
+                Self { location: Some(path.clone()), ..archive }
+            }
             ArchivePath::Object(directory) if directory.url.is_folder() => {
                 let object = Err(io::ErrorKind::IsADirectory.into());
                 Self { location: Some(path.clone()), ..Self::new(path.name(), None, Input::Object(Box::new(object))) }
@@ -180,7 +224,13 @@ impl Archive {
     /// Returns the log of the volumes, if the archive consists of several.
     #[doc(hidden)]
     pub fn volumes(&self) -> Option<&VolumeLog> {
-        if let Input::Volumes(_, log) = &self.input { Some(log) } else { None }
+        self.input.volumes()
+    }
+
+    /// Returns the paths of the parts, if `split` has written the archive.
+    #[doc(hidden)]
+    pub fn parts(&self) -> Option<Vec<ArchivePath>> {
+        Some(self.split.as_ref()?.parts().iter().map(|part| part.path.clone()).collect())
     }
 
     /// Computes additional digests of the file while it is read, even if it is later joined with other volumes.
@@ -282,6 +332,10 @@ impl Archive {
     /// Returns the modification time of the file, in seconds since 1970.
     #[doc(hidden)]
     pub fn modified(&self) -> Option<i64> {
+        if let Some(split) = &self.split {
+            let time = split.parts().first()?.path.modified()?;
+            return i64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_secs()).ok();
+        }
         match &self.input {
             Input::Path(path) => modified_time(path),
             Input::Object(object) => (**object).as_ref().ok()?.info().modified,
@@ -305,7 +359,8 @@ impl Archive {
 
     /// Opens the archive. Returns its size as well, if that is known in advance.
     pub(crate) fn open(self) -> Result<(Box<dyn Source>, Option<u64>), Error> {
-        self.input.open().map_err(|error| Error::Input { archive: self.name, error })
+        let (source, bytes) = self.input.open().map_err(|error| Error::Input { archive: self.name, error })?;
+        Ok((source, self.split.map(|split| split.bytes()).or(bytes)))
     }
 }
 

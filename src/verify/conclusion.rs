@@ -22,6 +22,7 @@ use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
 use crate::settle::ReadOutcome;
+use crate::split::SplitArchive;
 use crate::verification::VerifyOptions;
 use crate::verifier::Verified;
 
@@ -46,6 +47,8 @@ pub(crate) struct ReadArchive {
     pub(crate) excluded: Vec<String>,
     /// The location of the archive file, unless it is a stream.
     pub(crate) location: Option<ArchivePath>,
+    /// The parts of the archive, if `split` has written it.
+    pub(crate) split: Option<Arc<SplitArchive>>,
     /// The recorded digests and signatures of the archive file.
     pub(crate) records: Vec<Record>,
     /// The cache of directory listings, which all archives of this run share.
@@ -79,7 +82,10 @@ impl ReadArchive {
                 && options.severities.get(&code::RULES_NONE).is_none(),
         };
         let mut relaxed_checks = RelaxedChecks::new(options);
-        let ungraded = self.take_findings(&verified, &mut evaluation, options);
+        let mut ungraded = self.take_findings(&verified, &mut evaluation, options);
+        if let Some(split) = &self.split {
+            split.explain(&mut ungraded);
+        }
         let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
         // List the settings that made the checks weaker.
@@ -114,6 +120,10 @@ impl ReadArchive {
             }
         }
 
+        if let Some(split) = &self.split {
+            split.store_in(&mut layers);
+        }
+
         #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
         let mut outcome = Outcome {
             source: read.archive,
@@ -135,7 +145,7 @@ impl ReadArchive {
             findings,
         };
         #[cfg(feature = "parity")]
-        if let Some(location) = self.location {
+        if let Some(location) = self.location.filter(|_| self.split.is_none()) {
             crate::recovery::add_finding(&mut outcome, &location, &self.records, &self.directories, options);
         }
         #[cfg(not(feature = "parity"))]

@@ -11,6 +11,7 @@
 //! |---|---|---|
 //! | `search` | [`FoundArchives`] | Finds the backups in directories and object stores. |
 //! | `records` | [`sidecar_records`] | Reads the receipts, checksum files and signatures next to an archive. |
+//! | `split` | [`Archive::at`] | Finds the parts that `split` has made of an archive. |
 //! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
 //! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
 //! | `directory_diff` | [`compare_directory`] | Finds the files of a directory that its backup lacks. |
@@ -87,6 +88,7 @@ mod settle;
 mod severity_overrides;
 mod sidecars;
 mod similar_paths;
+mod split;
 mod verification;
 mod verifier;
 
@@ -122,8 +124,7 @@ pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 pub use parity::{ParityLayout, Percent, write_parity};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
-    FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, detached_signatures, par2_base,
-    paths_in_checksum_lists, records_in_shared_lists, resolved_path, sidecar_paths, sidecar_receipt, sidecar_records,
+    FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, par2_base, resolved_path, sidecar_receipt,
 };
 #[cfg(feature = "parity")]
 pub use repair::{
@@ -135,6 +136,9 @@ pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use similar_paths::SimilarPaths;
+pub use split::{
+    PARTS_DETAIL, detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
+};
 pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the

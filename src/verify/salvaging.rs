@@ -32,6 +32,9 @@ pub(crate) fn read_to_salvage(
     volumes: Option<&VolumeLog>,
     limits: &Limits,
 ) -> io::Result<Salvaged> {
+    if let Some(volumes) = volumes {
+        volumes.continue_after_gaps();
+    }
     let bytes = whole_content(&mut *source)?;
     source.check_unchanged()?;
     Ok(Salvaged::from_file(bytes, volumes.map(VolumeLog::losses).unwrap_or_default(), limits))

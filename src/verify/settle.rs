@@ -257,6 +257,12 @@ impl ReadOutcome {
         self.all_findings().any(|finding| finding.code == &code::OPENPGP_SIGNATURE_GOOD)
     }
 
+    /// Adds the comparisons of single volumes or parts with their records, after the outcome has been settled.
+    pub(crate) fn add_comparisons(&mut self, compared: ComparedRecords) {
+        self.records.comparisons.extend(compared.comparisons);
+        self.findings.extend(compared.findings);
+    }
+
     /// Moves `damage_without_salvaging` to `findings`, except the damage that salvaging has also reported.
     fn add_damage_without_salvaging(&mut self) {
         let mut damage = std::mem::take(&mut self.damage_without_salvaging);

@@ -46,7 +46,10 @@ impl Archive {
     /// Adds the records and the manifest from the sidecar files of the archive. A manifest that is already set is kept.
     pub(crate) fn with_sidecars(self, options: &ReadOptions) -> Result<Self, Error> {
         let Some(path) = &self.location else { return Ok(self) };
-        let found = records::sidecar_records(path, &options.trust.certificates, &self.lists);
+        let found = match &self.split {
+            Some(split) => split.records(&options.trust.certificates, &self.lists),
+            None => records::sidecar_records(path, &options.trust.certificates, &self.lists),
+        };
         let manifest = match self.manifest {
             Some(_) => None,
             None => read_manifest(path).map_err(|error| Error::Input { archive: path.name(), error })?,
@@ -60,16 +63,10 @@ impl Archive {
     pub(crate) fn compare_volumes(&self, options: &ReadOptions) -> Result<ComparedRecords, Error> {
         let mut all = ComparedRecords::default();
         for path in self.volume_locations.iter().filter(|path| path.can_be_read_again()) {
-            let records = records::sidecar_records(path, &[], &self.lists);
-            let Some(hashes) = records.iter().map(Record::hashes).reduce(|all, more| all | more) else { continue };
-
-            let (source, _) = Self::of(path).open()?;
-            let (mut source, digests) = hash_source(source, ArchiveHasher::new(hashes, Vec::new()), options.threads);
-            let input_error = |error| Error::Input { archive: path.name(), error };
-            while source.take(CHUNK_BYTES).map_err(input_error)?.is_some() {}
-            source.check_unchanged().map_err(input_error)?;
-
-            let compared = ComparedRecords::new(&records, &digests);
+            let mut records = records::sidecar_records(path, &[], &self.lists);
+            // A list may well have only the joined archive.
+            records.retain(|record| self.split.is_none() || record.has_record() || !record.may_be_outdated());
+            let compared = compare_file(path, &records, options.threads)?;
             all.comparisons.extend(compared.comparisons);
             for finding in compared.findings {
                 all.findings.push(Finding { message: format!("volume {path}: {}", finding.message), ..finding });
@@ -77,6 +74,19 @@ impl Archive {
         }
         Ok(all)
     }
+}
+
+/// Reads the file at `path`, and compares it with the digests in `records`. Without records, nothing is read.
+pub(crate) fn compare_file(path: &ArchivePath, records: &[Record], threads: usize) -> Result<ComparedRecords, Error> {
+    let Some(hashes) = records.iter().map(Record::hashes).reduce(|all, more| all | more) else {
+        return Ok(ComparedRecords::default());
+    };
+    let (source, _) = Archive::of_file(path).open()?;
+    let (mut source, digests) = hash_source(source, ArchiveHasher::new(hashes, Vec::new()), threads);
+    let input_error = |error| Error::Input { archive: path.name(), error };
+    while source.take(CHUNK_BYTES).map_err(input_error)?.is_some() {}
+    source.check_unchanged().map_err(input_error)?;
+    Ok(ComparedRecords::new(records, &digests))
 }
 
 /// Reads the `backup_manifest` of an archive that `pg_basebackup --format tar` wrote.

@@ -133,14 +133,16 @@ fn read_with_sidecars(
 
     let archive = archive.with_sidecars(&options.read)?;
     let (records, directories) = (archive.records.clone(), Arc::clone(&archive.lists));
+    let (split, compared_parts) = (archive.split.clone(), archive.compare_volumes(&options.read)?);
     let mut archive = read_without_sidecars(archive, options, secrets, member_digests)?;
+    archive.read_outcome.add_comparisons(compared_parts);
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         let mut content = ContentCheck::new(options, options.read.limits.clone(), secrets);
         let sidecars = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
         archive.sidecar_findings = sidecars.findings;
         archive.has_write_ahead_log |= sidecars.has_unread_log;
     }
-    Ok(ReadArchive { location: Some(path), records, directories, ..archive })
+    Ok(ReadArchive { location: Some(path), split, records, directories, ..archive })
 }
 
 /// Reads the directory that `archive` refers to, by packing it.
@@ -292,6 +294,9 @@ pub(crate) fn read_inside(
     // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
     // which leaves `None` for the inner archives.
     let mut location = archive.location.clone();
+    let mut split = archive.split.clone();
+    let is_outermost_split = !inside.is_empty() && split.is_some();
+    let mut compared_parts = is_outermost_split.then(|| archive.compare_volumes(&options.read)).transpose()?;
     let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
     let mut innermost = innermost.map(|archive| read(archive, secrets));
     // An error in an outer archive is returned first, because it also explains why the inner one ended early.
@@ -302,7 +307,8 @@ pub(crate) fn read_inside(
 
     let mut outcomes = Vec::with_capacity(outer.len() + 1);
     for OuterArchive { file_name, result } in outer {
-        let (outcome, content) = result.into_parts();
+        let (mut outcome, content) = result.into_parts();
+        outcome.add_comparisons(compared_parts.take().unwrap_or_default());
         let is_member_read = content.as_ref().is_some_and(|content| content.is_member_read);
         // An SQLite log matters only in the archive that directly contains the innermost one. That archive comes last
         // in the loop, so its value overwrites those of the earlier iterations.
@@ -316,6 +322,7 @@ pub(crate) fn read_inside(
             verified,
             file_name,
             location: location.take(),
+            split: split.take(),
             ..ReadArchive::default()
         };
         outcomes.push(archive.conclude(options));

@@ -10,7 +10,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
     ("io/", "crate::", &["tls", "source", "path"]),
     ("archive/", "crate::", &["tar", "cpio", "detect", "pack", "unpack", "walk"]),
     ("rule/", "crate::", &["extraction"]),
-    ("verify/", "crate::", &["document", "digest", "compare", "records", "search", "parity", "error"]),
+    ("verify/", "crate::", &["document", "digest", "compare", "records", "parity", "error"]),
     ("cli/", "crate::cli::", &["terminal", "args", "read", "reports", "commands"]),
 ];
 

@@ -61,6 +61,11 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     } else {
         archive.layers.iter().filter_map(decoder).collect()
     };
+    if archive.parts.len() > 1 {
+        let parts: Vec<String> = download::local_parts(archive).iter().map(|part| shell_quoted(part)).collect();
+        let join = format!("cat {}", parts.join(" "));
+        return [&[join.as_str()], &decoders[..], &[consumer]].concat().join(" | ");
+    }
     match &decoders[..] {
         [] => format!("{consumer} < {file}"),
         [first] => format!("{first} < {file} | {consumer}"),

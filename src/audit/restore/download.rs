@@ -26,6 +26,18 @@ pub(super) fn local_path(archive: &ArchiveRecord) -> String {
     format!("archives/{part}/{name}")
 }
 
+/// Like [`local_path`], but returns the paths of all parts if the archive was written by `split`.
+pub(super) fn local_parts(archive: &ArchiveRecord) -> Vec<String> {
+    with_later_parts(&local_path(archive), archive)
+}
+
+/// Returns `first`, which is a path or URL of `archive`, followed by those of any later parts.
+fn with_later_parts(first: &str, archive: &ArchiveRecord) -> Vec<String> {
+    let directory = first.rfind('/').and_then(|slash| first.get(..=slash)).unwrap_or_default();
+    let later = archive.parts.iter().skip(1).map(|name| without_leading_dash(&format!("{directory}{name}")));
+    std::iter::once(first.to_owned()).chain(later).collect()
+}
+
 /// Spells a path so that no program mistakes it for an option.
 pub(super) fn without_leading_dash(path: &str) -> String {
     let prefix = if path.starts_with('-') { "./" } else { "" };
@@ -59,12 +71,21 @@ pub(super) fn is_web(url: &str) -> bool {
     url.starts_with("http")
 }
 
-fn download(archive: &ArchiveRecord) -> [String; 2] {
+fn download(archive: &ArchiveRecord) -> Vec<String> {
     let file = local_path(archive);
     let directory = file.rsplit_once('/').map_or(".", |(directory, _)| directory);
-    let (url, target) = (shell_quoted(&archive.source), shell_quoted(&file));
-    let (scheme, path) = archive.source.split_once("://").unwrap_or_default();
-    let copy = match scheme {
+    let mut commands = vec![format!("mkdir -p {}", shell_quoted(directory))];
+    for (url, file) in with_later_parts(&archive.source, archive).iter().zip(local_parts(archive)) {
+        commands.push(copy_command(url, &file));
+    }
+    commands
+}
+
+/// Returns the command that downloads the object at `source` to `file`.
+fn copy_command(source: &str, file: &str) -> String {
+    let (url, target) = (shell_quoted(source), shell_quoted(file));
+    let (scheme, path) = source.split_once("://").unwrap_or_default();
+    match scheme {
         "s3" => format!("aws s3 cp {url} {target}"),
         "gs" => format!("gcloud storage cp {url} {target}"),
         "az" => {
@@ -76,6 +97,5 @@ fn download(archive: &ArchiveRecord) -> [String; 2] {
             )
         }
         _ => format!("curl --fail --location --globoff --output {target} {url}"),
-    };
-    [format!("mkdir -p {}", shell_quoted(directory)), copy]
+    }
 }

@@ -32,8 +32,8 @@ pub struct ReadSettings<'a> {
     pub has_changing_secret: bool,
 }
 
-/// Returns a digest that changes whenever the archive or its sidecar files change. It is the same on all machines that
-/// share a directory.
+/// Returns a digest that changes whenever the archive, its parts or its sidecar files change. It is the same on all
+/// machines that share a directory.
 ///
 /// The digest of an object in a store is computed from the listing, which may be older than the content that is read.
 /// That is safe: if the object was replaced in between, the next run computes another digest and ignores the result.
@@ -48,8 +48,7 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
                 return Err(io::Error::other("results cannot be stored for a pipe or device"));
             }
             hash_file_times(&mut hasher, path, &file)?;
-            let sidecars: Vec<ArchivePath> = sidecar_paths(archive, checksums).collect();
-            for sidecar in sidecars.iter().filter_map(ArchivePath::file) {
+            for sidecar in sidecar_paths(archive, checksums).iter().filter_map(ArchivePath::file) {
                 hash_file_times_if_exists(&mut hasher, sidecar);
             }
         }

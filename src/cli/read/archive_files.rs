@@ -63,7 +63,7 @@ impl ArchiveFiles {
     fn open_each(&self, options: &ReadOptions, mut prepare: impl FnMut(Archive) -> Archive) -> Archive {
         match self.paths() {
             [only] => prepare(inspect::with_signatures(only, options)),
-            paths => Archive::of_volumes(paths.iter().map(Archive::of).map(prepare).collect(), options),
+            paths => Archive::of_volumes(paths.iter().map(Archive::of_file).map(prepare).collect(), options),
         }
     }
 }

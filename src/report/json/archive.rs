@@ -20,7 +20,7 @@ use veritar_verify::document::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets,
     TextOrBytes, Tool,
 };
-use veritar_verify::{Comparison, MemberCounts, Outcome};
+use veritar_verify::{Comparison, MemberCounts, Outcome, PARTS_DETAIL};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
@@ -66,6 +66,7 @@ fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
     ArchiveRecord {
         source: outcome.source.clone(),
         bytes: outcome.bytes,
+        parts: outcome.parts().into_iter().map(str::to_owned).collect(),
         made: outcome.backup_time().and_then(time),
         newest_member: outcome.newest_member.and_then(time),
         modified: outcome.modified.and_then(time),
@@ -101,7 +102,11 @@ fn layer(layer: &veritar_verify::Layer) -> Layer {
     Layer {
         format: Cow::Borrowed(layer.format),
         integrity: layer.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
-        details: details.iter().map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
+        details: details
+            .iter()
+            .filter(|(name, _)| *name != PARTS_DETAIL)
+            .map(|(name, value)| (Cow::Borrowed(*name), value.clone()))
+            .collect(),
     }
 }
 

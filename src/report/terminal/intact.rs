@@ -16,7 +16,9 @@ use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Layer, Outcome};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
-use crate::text::{DIMMED, RESTORE_ADVICE, YELLOW, has_no_checksums, relies_on_receipt, styled_verdict};
+use crate::text::{
+    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, has_no_checksums, relies_on_receipt, styled_verdict,
+};
 
 /// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
 const USUAL_WIDTH: usize = 80;
@@ -72,6 +74,9 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io
     let mut ids: Vec<&str> = outcome.rules.iter().map(|set| set.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
     ids.dedup();
     let mut results = vec![human_bytes(outcome.bytes)];
+    if let count @ 2.. = outcome.parts().len() {
+        results.push(counted(count, "part"));
+    }
     results.push(if ids.is_empty() { "intact".to_owned() } else { format!("passes {}", ids.join(", ")) });
     if relies_on_receipt(outcome) {
         results.push("completeness not checked".to_owned());
@@ -121,9 +126,9 @@ fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> i
     out.headline(&format!("{verdict} {name}: "), result)
 }
 
-/// Lists the checks that were made, the strongest evidence first.
+/// Lists the checks that were made, the strongest evidence first. The parts of a split archive precede them.
 pub fn checks_made(outcome: &Outcome) -> Vec<String> {
-    let mut checks = Vec::new();
+    let mut checks = Vec::from_iter(describe_parts(outcome));
     if outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD) {
         checks.push("signature".to_owned());
     }

@@ -35,6 +35,10 @@ pub struct ArchiveRecord {
     pub seconds: Option<f64>,
     /// Size of the archive file.
     pub bytes: u64,
+    /// The file names of the parts in order, if the archive was written by `split`. `source` is then the path of the
+    /// first part, and `bytes` and `digests` describe the joined archive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<String>,
     /// When the backup was taken (RFC 3339). The time comes from the archive itself, or from a receipt whose digest
     /// matches.
     #[serde(skip_serializing_if = "Option::is_none")]

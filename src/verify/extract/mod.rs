@@ -33,6 +33,7 @@ use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::outcome::{MemberCounts, Outcome, Verdict};
+use crate::settle::ComparedRecords;
 use crate::severity_overrides::SeverityOverrides;
 use crate::verification::{VerifyOptions, read_inside, verify};
 use placement::{DamagedFiles, Originals, Placement};
@@ -286,7 +287,10 @@ impl<'a> ExtractionJob<'a> {
     ) -> Result<Pass<'a>, ExtractError> {
         let (inside, options) = (&self.options.inside, self.verify_options());
         let placement = Placement::new(self.staging, self.options, originals, self.damaged);
-        let volumes = archive.compare_volumes(&options.read)?;
+        // `read_inside` compares the parts of an outer archive itself.
+        let is_compared_later = !inside.is_empty() && archive.split.is_some();
+        let volumes =
+            if is_compared_later { ComparedRecords::default() } else { archive.compare_volumes(&options.read)? };
         let mut written = Ok(None);
         let mut outer = read_inside(archive, inside, &options, secrets, |archive, secrets| {
             let (read, tree) = sink::read(archive, placement, &options, secrets)?;

@@ -114,7 +114,8 @@ pub fn extract_salvaged(
         Archive::from_source(&archive.name(), source).with_file_name(archive.file_name())
     };
     let original = |file: &Bytes| in_memory(file).compared_with(request.records.iter().cloned());
-    let all_volumes = || Archive::of_volumes(std::iter::once(archive).chain(volumes).map(Archive::of).collect(), &read);
+    let all_volumes =
+        || Archive::of_volumes(std::iter::once(archive).chain(volumes).map(Archive::of_file).collect(), &read);
     let mut run = |open: &dyn Fn() -> Archive| job.run(ArchiveInput { archive: open(), again: Some(open) }, secrets);
 
     let result = match repair.result {

@@ -93,6 +93,7 @@ pub(super) fn read<'a>(
         file_name: archive.file_name().map(str::to_owned),
         modified: archive.modified(),
         location: archive.location.clone(),
+        split: archive.split.clone(),
         records: archive.records.clone(),
         directories: archive.lists.clone(),
         is_for_extraction: true,

@@ -34,7 +34,10 @@ const SIGNATURE_BYTES: u64 = 1 << 20;
 pub(crate) const POSTGRES_MANIFEST: &str = "backup_manifest";
 
 /// Returns the paths of the sidecar files that `archive` may have, except the lists that cover its entire directory.
-pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> impl Iterator<Item = ArchivePath> + use<> {
+pub(crate) fn sidecar_paths(
+    archive: &ArchivePath,
+    lists: &FolderChecksums,
+) -> impl Iterator<Item = ArchivePath> + use<> {
     let files = possible_records(archive, Some(lists))
         .into_iter()
         .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Directory));
@@ -44,7 +47,7 @@ pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> impl Ite
 }
 
 /// Reads the digests of `archive` from the checksum lists that cover its entire directory.
-pub fn records_in_shared_lists(archive: &ArchivePath, lists: &FolderChecksums) -> Vec<Record> {
+pub(crate) fn records_in_shared_lists(archive: &ArchivePath, lists: &FolderChecksums) -> Vec<Record> {
     read_files(archive, &[], Some(lists), |kind| kind == RecordKind::Checksums(ChecksumScope::Directory))
 }
 
@@ -128,7 +131,7 @@ pub(crate) fn is_detached_signature(path: &ArchivePath) -> bool {
 }
 
 /// Reads all records of `archive`. If it is a symbolic link, the records of its target are included.
-pub fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &FolderChecksums) -> Vec<Record> {
+pub(crate) fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &FolderChecksums) -> Vec<Record> {
     read_files(archive, certificates, Some(lists), |_| true)
 }
 
@@ -145,7 +148,7 @@ pub fn recorded_start(archive: &ArchivePath) -> Option<Vec<u8>> {
 }
 
 /// Reads only the detached signatures.
-pub fn detached_signatures(archive: &ArchivePath, certificates: &[Vec<u8>]) -> Vec<Record> {
+pub(crate) fn detached_signatures(archive: &ArchivePath, certificates: &[Vec<u8>]) -> Vec<Record> {
     read_files(archive, certificates, None, |kind| kind == RecordKind::Signatures)
 }
 
@@ -159,7 +162,8 @@ fn read_files(
     let paths = paths_in_checksum_lists(archive);
     let mut found = possible_records(archive, lists);
     if let Some(file) = archive.file() {
-        if !file.is_file() {
+        // The file need not exist, because the parts of a split archive may stand for it.
+        if file.exists() && !file.is_file() {
             return Vec::new();
         }
         // The last of `paths` has all symbolic links resolved. The target of a link may have sidecar files of its own.
@@ -219,7 +223,7 @@ pub fn absolute_paths(file: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the paths under which a checksum list may name the archive.
-pub fn paths_in_checksum_lists(archive: &ArchivePath) -> Vec<PathBuf> {
+pub(crate) fn paths_in_checksum_lists(archive: &ArchivePath) -> Vec<PathBuf> {
     match archive {
         ArchivePath::StandardInput => Vec::new(),
         ArchivePath::File(path) => absolute_paths(path),

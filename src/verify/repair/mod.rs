@@ -29,6 +29,7 @@ mod versions;
 use std::io::{self, BufWriter, Cursor, Read, Seek, Write};
 
 use bytes::Bytes;
+use veritar_core::code::Severity;
 use veritar_core::{Finding, SecretProvider, escaped};
 use veritar_envelope::Undone;
 use veritar_io::{ArchivePath, CHUNK_BYTES, MemorySource, Scratch, Source};
@@ -38,6 +39,7 @@ use crate::compare::Record;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::parity::ParityAssessment;
+use crate::split::SplitArchive;
 use check::ArchiveCheck;
 
 pub use assessment::{AssessedMember, Certainty, SalvageAssessment, assess_members};
@@ -215,12 +217,13 @@ pub fn repair<F: NewFile>(
         request,
         secrets,
         create,
+        split: if request.volumes.is_empty() { SplitArchive::find(request.archive) } else { None },
         file: Bytes::new(),
         damage: Vec::new(),
         notes: Vec::new(),
         has_changed: false,
     };
-    let result = if request.volumes.is_empty() { job.repair_file()? } else { job.repair_volumes()? };
+    let result = if job.is_one_file() { job.repair_file()? } else { job.repair_volumes()? };
     Ok(Repair { damage: job.damage, notes: job.notes, result, old_file: job.file })
 }
 
@@ -242,7 +245,9 @@ struct RepairJob<'a, F> {
     request: &'a RepairRequest<'a>,
     secrets: &'a mut dyn SecretProvider,
     create: &'a dyn Fn() -> io::Result<F>,
-    /// The damaged archive. It is empty if the archive has several volumes.
+    /// The parts of the archive, if `split` has written it.
+    split: Option<SplitArchive>,
+    /// The damaged archive. It is empty if the archive has several volumes, or lacks a part.
     file: Bytes,
     damage: Vec<Finding>,
     notes: Vec<String>,
@@ -254,13 +259,22 @@ struct RepairJob<'a, F> {
 type Attempt<F> = Result<Option<Repaired<F>>, RepairError>;
 
 impl<F: NewFile> RepairJob<'_, F> {
+    /// Whether the archive can be treated as one file. That includes a split archive with all of its parts.
+    fn is_one_file(&self) -> bool {
+        self.request.volumes.is_empty() && !self.split.as_ref().is_some_and(SplitArchive::has_gap)
+    }
+
     fn repair_file(&mut self) -> Result<Repaired<F>, RepairError> {
         self.read_file()?;
-        let check = self.check(self.file.clone())?;
+        let mut check = self.check(self.file.clone())?;
+        check.damage.extend(self.errors_in_parts()?);
         self.damage.clone_from(&check.damage);
         self.has_changed = check.has_other_digest();
 
-        if let Some(repaired) = self.use_parity(&check)? {
+        // The PAR2 files of the first part do not describe the joined archive.
+        if self.split.is_none()
+            && let Some(repaired) = self.use_parity(&check)?
+        {
             return Ok(repaired);
         }
         // If a limit is the only error, the archive may well be intact, and there is nothing to repair yet.
@@ -286,7 +300,16 @@ impl<F: NewFile> RepairJob<'_, F> {
         self.salvage(&check)
     }
 
-    /// Repairs an archive with several volumes. Salvaging is the only method that applies.
+    /// Returns the errors that the sizes and the checksum files of single parts show.
+    fn errors_in_parts(&self) -> Result<Vec<Finding>, Error> {
+        let Some(split) = &self.split else { return Ok(Vec::new()) };
+        let mut findings = split.findings();
+        findings.extend(Archive::of(self.request.archive).compare_volumes(self.request.options)?.findings);
+        findings.retain(|finding| finding.severity == Severity::Error);
+        Ok(findings)
+    }
+
+    /// Repairs an archive with several volumes, or with a missing part. Salvaging is the only method that applies.
     fn repair_volumes(&mut self) -> Result<Repaired<F>, RepairError> {
         let check = ArchiveCheck::of(self.archive(self.request.options), self.request.options, self.secrets)?;
         self.damage.clone_from(&check.damage);
@@ -302,7 +325,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         self.file = match Archive::of(archive).read_whole() {
             Ok(file) => file,
             Err(error) => {
-                if archive.file().is_none() {
+                if archive.file().is_none() || self.split.is_some() {
                     return Err(error);
                 }
                 let Ok(copy) = readable_sectors(archive) else { return Err(error) };
@@ -324,11 +347,14 @@ impl<F: NewFile> RepairJob<'_, F> {
 
     /// Returns the damaged archive, with its volumes joined if it has several.
     fn archive(&self, options: &ReadOptions) -> Archive {
-        if self.request.volumes.is_empty() {
+        if self.is_one_file() {
             return self.in_memory(self.file.clone());
         }
+        if self.split.is_some() {
+            return Archive::of(self.request.archive);
+        }
         let volumes = std::iter::once(self.request.archive).chain(self.request.volumes);
-        Archive::of_volumes(volumes.map(Archive::of).collect(), options)
+        Archive::of_volumes(volumes.map(Archive::of_file).collect(), options)
     }
 
     fn in_memory(&self, file: Bytes) -> Archive {

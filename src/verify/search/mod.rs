@@ -17,6 +17,7 @@ use veritar_io::{ArchivePath, Child, StoredObject};
 use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
 use crate::records;
+use crate::split::SplitArchive;
 
 pub use exclusions::Exclusions;
 pub(crate) use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
@@ -50,6 +51,8 @@ pub struct FoundArchives {
     visited_directories: BTreeSet<(u64, u64)>,
     /// The objects in a store that were read and are not archives. A later search need not read them again.
     non_archives: BTreeSet<ArchivePath>,
+    /// The later parts of the split archives in `paths`, until the search has passed them.
+    later_parts: BTreeSet<String>,
 }
 
 /// The position of the search relative to backup directories.
@@ -89,7 +92,7 @@ impl FoundArchives {
     pub fn at(self, paths: &[ArchivePath]) -> Self {
         let Self { non_archives, exclusions, used_patterns, is_strict, own_rules, .. } = self;
         let mut found = Self { non_archives, exclusions, used_patterns, is_strict, own_rules, ..Self::default() };
-        for path in records::without_records(paths) {
+        for path in without_later_parts(paths) {
             match path.file().map(std::fs::metadata) {
                 Some(Err(error)) => found.errors.push((path.clone(), error)),
                 _ => found.add(path),
@@ -102,7 +105,7 @@ impl FoundArchives {
     /// Adds the backups at `paths` like [`Self::at`], but also treats a missing or inaccessible path as an archive, so
     /// that its verification reports the problem.
     pub fn with_unreadable(mut self, paths: &[ArchivePath]) -> Self {
-        records::without_records(paths).for_each(|path| self.add(path));
+        without_later_parts(paths).for_each(|path| self.add(path));
         self.add_lone_manifests();
         self
     }
@@ -286,7 +289,10 @@ impl FoundArchives {
                 self.add_directory(&child.path, &child_path(below, &child.name), child_position);
                 continue;
             }
-            match self.kind_of(&child.path) {
+            if self.later_parts.remove(&child.path.name()) {
+                continue;
+            }
+            match self.kind_with_parts(&child.path) {
                 Ok(FileKind::Backup) => {
                     has_sql_dump |= FileName::new(&child.name).promise() == ExpectedContent::Sql;
                     self.paths.push(child.path);
@@ -304,6 +310,19 @@ impl FoundArchives {
         list.extend(suspects);
     }
 
+    /// Decides the role of a file. If it is the first part of a split backup, the later parts are remembered.
+    fn kind_with_parts(&mut self, path: &ArchivePath) -> io::Result<FileKind> {
+        let split = SplitArchive::with_counter(path);
+        let is_known_backup = split.as_ref().is_some_and(SplitArchive::is_known_backup);
+        let kind = if is_known_backup { FileKind::Backup } else { self.kind_of(path)? };
+        if kind == FileKind::Backup
+            && let Some(split) = split.or_else(|| SplitArchive::without_counter(path))
+        {
+            self.later_parts.extend(later_part_names(&split));
+        }
+        Ok(kind)
+    }
+
     /// Decides the role of a file, and remembers the objects that are not archives.
     fn kind_of(&mut self, path: &ArchivePath) -> io::Result<FileKind> {
         match kind_by_name(path) {
@@ -318,6 +337,23 @@ impl FoundArchives {
             }
         }
     }
+}
+
+/// Removes from `paths` the sidecar files and the later parts of the archives in `paths`. A shell pattern such as
+/// `site.tar.*` matches all of them.
+fn without_later_parts(paths: &[ArchivePath]) -> impl Iterator<Item = &ArchivePath> {
+    let mut later_parts = BTreeSet::new();
+    // A single path is always kept, so it need not be examined.
+    for path in paths.iter().filter(|_| paths.len() > 1) {
+        if !later_parts.contains(&path.name()) {
+            later_parts.extend(SplitArchive::find(path).iter().flat_map(later_part_names));
+        }
+    }
+    records::without_records(paths).filter(move |path| !later_parts.contains(&path.name()))
+}
+
+fn later_part_names(split: &SplitArchive) -> impl Iterator<Item = String> {
+    split.parts().iter().skip(1).map(|part| part.path.name())
 }
 
 /// Appends `name` to the relative path `parent`, which may be empty.

@@ -17,4 +17,5 @@ pub mod places;
 mod repair;
 mod same_verdict;
 mod several_products;
+mod split;
 mod verdicts;

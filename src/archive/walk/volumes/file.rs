@@ -91,6 +91,6 @@ impl OpenVolume {
     }
 }
 
-fn with_volume_name(name: &str) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn with_volume_name(name: &str) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("volume {name}: {error}"))
 }

@@ -7,6 +7,7 @@
 
 mod file;
 mod names;
+mod parts;
 mod position;
 
 use std::collections::VecDeque;
@@ -54,6 +55,8 @@ struct Log {
     is_decompressed: bool,
     /// The places in the stream where a volume is missing.
     losses: Proof,
+    /// Whether the stream continues after a missing part from `split`.
+    fills_gaps: bool,
 }
 
 impl VolumeLog {

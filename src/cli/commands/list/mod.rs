@@ -194,6 +194,7 @@ fn list_members(
     let (archive, file_digests) = files.open_hashed(&options, (file_hashes, file_legacy));
     charset::report_guess(charset, archive.name());
     let volumes = archive.volumes().cloned();
+    let paths = archive.parts().unwrap_or_else(|| files.paths().to_vec());
     let hashing_threads = options.threads;
     if args.file_offsets {
         // Further threads would read ahead, which would make the offsets unpredictable.
@@ -227,7 +228,7 @@ fn list_members(
             lister.guesser = Some(Box::default());
         }
         if args.file_offsets {
-            lister.locator = Some(FileLocator::new(files.paths(), volumes, reader.formats(), &options));
+            lister.locator = Some(FileLocator::new(&paths, volumes, reader.formats(), &options));
         }
 
         if reader.is_open() && lister.error.is_none() {

@@ -39,10 +39,11 @@ fn volumes_are_extracted_together() {
     let site = Site::new();
     site.shell(
         "mkdir source; seq 5000 > source/a; seq 3000 > source/b
-         tar -cM -L 20 -f 1.tar -f 2.tar -f 3.tar source; tar -czf whole source; split -n 2 whole part.",
+         tar -cM -L 20 -f 1.tar -f 2.tar -f 3.tar source; tar -czf whole source; split -n 2 whole part.
+         mv part.ab rest",
     );
 
-    for (first, rest) in [("1.tar", "2.tar 3.tar"), ("part.aa", "part.ab")] {
+    for (first, rest) in [("1.tar", "2.tar 3.tar"), ("part.aa", "rest")] {
         assert!(site.extract(&format!("{first} --to target")).code != Some(0) && !site.has("target"), "{first}");
         site.extract(&format!("{first} --to target --volumes {rest}")).assert(0, &NONE);
         site.shell("diff -r source target/source; rm -r target");

@@ -1,0 +1,257 @@
+//! Decides by their content and sizes whether files with consecutive names are the parts of one archive.
+//!
+//! Numbered files can also be complete archives, and each of those must keep its own verdict. Files are therefore only
+//! joined if the first is incomplete alone, and the next does not begin an archive of its own.
+
+use veritar_archive::tar::VolumeHeader;
+use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SkipAllSink, classify};
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, KnownSecrets, to_u64};
+use veritar_envelope::Format;
+use veritar_io::ArchivePath;
+
+use super::Part;
+use super::names::Style;
+use crate::archive::Archive;
+use crate::digest::HashAlgorithms;
+use crate::options::ReadOptions;
+use crate::reader::walk;
+use crate::verification::{VerifyOptions, verify};
+
+/// tar pads an archive with zeros to a multiple of this size.
+const TAR_RECORD_BYTES: u64 = 10240;
+
+/// The length of the name at the start of a tar header.
+const TAR_NAME_BYTES: usize = 100;
+
+/// The units in which people choose the size of large parts. A compressed archive hardly ever has such a size.
+const ROUND_SIZES: [u64; 2] = [1 << 20, 1_000_000];
+
+/// The first bytes of a file, and what they show.
+pub(super) struct Head {
+    bytes: Vec<u8>,
+    kind: ContentKind,
+}
+
+impl Head {
+    /// Reads the start of the concatenation of `parts`. Returns `None` if a part cannot be read.
+    pub(super) fn of(parts: &[Part]) -> Option<Self> {
+        let mut bytes = Vec::new();
+        for part in parts.iter().filter(|part| part.bytes > 0) {
+            let wanted = HEAD_BYTES.saturating_sub(bytes.len());
+            if wanted == 0 {
+                break;
+            }
+            bytes.extend(part.path.read_up_to(to_u64(wanted)).ok()?);
+        }
+        // The name is left out, because it would make a short magic in the middle of an archive count as a layer.
+        let kind = classify(FileName::new(b""), &bytes, ContentOrigin::Found);
+        Some(Self { bytes, kind })
+    }
+
+    /// Whether the bytes begin an archive or a dump. Kinds that any bytes can have by chance do not count.
+    pub(super) fn begins_archive(&self) -> bool {
+        use ContentKind as Kind;
+        let is_text = matches!(self.kind, Kind::Script | Kind::ErrorMessage | Kind::ShortText | Kind::Ordinary);
+        let is_blank = matches!(self.kind, Kind::Empty | Kind::Zeros);
+        !is_text && !is_blank && !matches!(self.kind, Kind::PossibleLayer | Kind::Mangled | Kind::Unknown)
+    }
+
+    /// Whether the bytes are neither a known format nor the typical remains of a failed backup, such as a message.
+    pub(super) fn is_unrecognised(&self) -> bool {
+        matches!(self.kind, ContentKind::Unknown | ContentKind::Ordinary | ContentKind::PossibleLayer)
+    }
+
+    pub(super) fn is_binary(&self) -> bool {
+        self.kind == ContentKind::Unknown
+    }
+
+    /// Whether the bytes begin a dump or database that is neither compressed nor encrypted.
+    pub(super) fn is_single_file(&self) -> bool {
+        matches!(self.kind, ContentKind::File(_) | ContentKind::Script)
+    }
+
+    /// Whether the bytes begin a tar or cpio archive that is neither compressed nor encrypted. Each header and each
+    /// member of such an archive can look like the start of another archive.
+    fn is_plain_archive(&self) -> bool {
+        matches!(self.kind, ContentKind::Tar | ContentKind::Cpio)
+    }
+
+    /// Whether both begin with the same bytes. For a tar, these are the name of the first member.
+    pub(super) fn is_same_start(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.bytes.get(..TAR_NAME_BYTES) == other.bytes.get(..TAR_NAME_BYTES)
+    }
+}
+
+/// What a file turns out to be if it is read alone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Alone {
+    Complete,
+    /// A plain tar that lacks only its end marker.
+    EndsBetweenMembers,
+    /// The file is truncated or damaged.
+    Broken,
+    /// The end cannot be checked, for example without a secret.
+    Unknown,
+}
+
+/// Files with consecutive names, which may be the parts of one archive.
+pub(super) struct Candidates<'a> {
+    pub(super) parts: &'a [Part],
+    pub(super) style: Style,
+    /// The start of the concatenation.
+    pub(super) head: &'a Head,
+}
+
+impl Candidates<'_> {
+    /// Returns the number of files before the first one that begins an archive of its own.
+    pub(super) fn count_before_next_archive(&self) -> usize {
+        // Nobody numbers complete archives with letters, so the later files need not be read.
+        let examined = if self.style == Style::Letters { self.parts.len().min(2) } else { self.parts.len() };
+        (1..examined).find(|index| self.begins_own_archive(*index)).unwrap_or(self.parts.len())
+    }
+
+    fn begins_own_archive(&self, index: usize) -> bool {
+        let Some(files) = self.parts.get(..=index) else { return false };
+        let Some((part, earlier)) = files.split_last() else { return false };
+        // `split` does not write empty files, except at the end with `--number`.
+        if part.bytes == 0 {
+            return index == 1 && self.style != Style::Letters;
+        }
+        // An unreadable file stays in the set, so that reading the archive reports the error.
+        let Some(head) = Head::of(std::slice::from_ref(part)).filter(Head::begins_archive) else { return false };
+
+        let may_hold_archives = self.head.is_plain_archive() || !self.head.begins_archive();
+        if !may_hold_archives {
+            // The content of a part can resemble some other format, but hardly the format of the first part.
+            return head.kind == self.head.kind || (index == 1 && self.style != Style::Letters);
+        }
+        if self.style == Style::Letters {
+            return !has_sizes_of_split(files);
+        }
+        if !has_sizes_of_split(files) || head.is_same_start(self.head) {
+            return true;
+        }
+        match earlier {
+            [first] => self.style == Style::Digit || is_separate_from(first, part, &head),
+            _ => false,
+        }
+    }
+
+    /// Whether the first file needs the files after it.
+    pub(super) fn is_first_incomplete(&self) -> bool {
+        let [first, second, ..] = self.parts else { return false };
+        // These sizes make it unnecessary to decode a large first part twice.
+        let is_round = ROUND_SIZES.iter().any(|unit| first.bytes.is_multiple_of(*unit));
+        let has_chosen_size = second.bytes == first.bytes || (is_round && second.bytes < first.bytes);
+        if has_chosen_size && self.style != Style::Digit && self.head.kind == ContentKind::Layer {
+            return true;
+        }
+
+        match read_alone(&first.path, self.head) {
+            Alone::Complete => self.is_rest_padding(first),
+            Alone::EndsBetweenMembers | Alone::Broken => true,
+            Alone::Unknown => self.style == Style::Letters || self.parts.get(..2).is_some_and(has_sizes_of_split),
+        }
+    }
+
+    /// Whether the first file is a plain tar that lacks only its end marker.
+    pub(super) fn is_first_cut_between_members(&self) -> bool {
+        let is_cut = |first: &Part| read_alone(&first.path, self.head) == Alone::EndsBetweenMembers;
+        self.head.kind == ContentKind::Tar && self.parts.first().is_some_and(is_cut)
+    }
+
+    /// Whether the later files are as long as the zeros that are missing at the end of the tar in the `first` file.
+    fn is_rest_padding(&self, first: &Part) -> bool {
+        let bytes = self.parts.iter().fold(0_u64, |sum, part| sum.saturating_add(part.bytes));
+        let is_padded_size = first.bytes.checked_next_multiple_of(TAR_RECORD_BYTES) == Some(bytes);
+        self.head.kind == ContentKind::Tar && bytes > first.bytes && is_padded_size
+    }
+}
+
+/// Whether a numbered file that begins like an archive is separate from the plain archive in the `first` file.
+fn is_separate_from(first: &Part, second: &Part, head: &Head) -> bool {
+    // The volumes of `tar --multi-volume` have headers of their own, and need `--volumes`.
+    if VolumeHeader::parse(&head.bytes).is_some() {
+        return true;
+    }
+    if read_alone(&second.path, head) != Alone::Complete {
+        return false;
+    }
+    // The last part of a tar looks complete if `split` has cut between two members. It lacks its own padding, though.
+    let has_own_padding =
+        second.bytes.is_multiple_of(TAR_RECORD_BYTES) && !first.bytes.is_multiple_of(TAR_RECORD_BYTES);
+    has_own_padding || read_alone(&first.path, head) != Alone::EndsBetweenMembers
+}
+
+/// Whether all files but the last have the same size, and the last is not larger. With `--number`, `split` distributes
+/// the remainder of the division over the first parts, or adds it to the last.
+fn has_sizes_of_split(parts: &[Part]) -> bool {
+    let [first, inner @ .., last] = parts else { return true };
+    let largest = first.bytes.saturating_add(to_u64(parts.len()));
+    last.bytes <= largest && inner.iter().all(|part| part.bytes.abs_diff(first.bytes) <= 1)
+}
+
+/// Returns the first file that is shorter than the first part although another file follows it. Such a file is
+/// truncated, or it is the last part of an archive that has replaced a longer one.
+pub(super) fn short_inner_part(parts: &[Part]) -> Option<&Part> {
+    let (_, inner) = parts.split_last()?;
+    let full_bytes = inner.iter().map(|part| part.bytes).max()?;
+    let short = inner.iter().find(|part| part.bytes.saturating_add(1) < full_bytes)?;
+    // With `--lines` or `--line-bytes`, the sizes differ, and each part ends with a complete line.
+    let is_split_by_lines = inner.iter().all(ends_with_newline);
+    (!is_split_by_lines).then_some(short)
+}
+
+fn ends_with_newline(part: &Part) -> bool {
+    let Some(offset) = part.bytes.checked_sub(1) else { return false };
+    let mut last = [0];
+    part.path.read_at().and_then(|file| file.read_inside(offset, &mut last)).is_ok() && last == *b"\n"
+}
+
+/// Reads one file without any secret, to see whether it has a proper end.
+fn read_alone(path: &ArchivePath, head: &Head) -> Alone {
+    let none = HashAlgorithms::NONE;
+    let read = ReadOptions { threads: 1, hashes: none, archive_hashes: none, ..ReadOptions::default() };
+    // Without a location, the file is not compared with sidecar files.
+    let mut file = Archive::of_file(path);
+    file.location = None;
+    let secrets = &mut KnownSecrets::default();
+
+    // Only the rules check the end of a dump or database.
+    if head.is_single_file() {
+        let Ok(outcome) = verify(file, &VerifyOptions { read, ..VerifyOptions::default() }, secrets) else {
+            return Alone::Unknown;
+        };
+        return match end_shown_by(&outcome.findings) {
+            // Nothing marks the end of SQL by an unknown program.
+            Alone::Complete if head.kind == ContentKind::Script => Alone::Unknown,
+            alone => alone,
+        };
+    }
+
+    let Ok(result) = walk(file, SkipAllSink, &read, secrets) else { return Alone::Unknown };
+    let outcome = result.settle().outcome;
+    match outcome.layers.first() {
+        // The lengths of OpenPGP packets show a truncation even without the secret.
+        Some(layer) if layer.format == Format::OpenPgp && end_shown_by(&layer.findings) == Alone::Unknown => {
+            Alone::Complete
+        }
+        Some(layer) => end_shown_by(&layer.findings),
+        None => end_shown_by(&outcome.findings),
+    }
+}
+
+fn end_shown_by(findings: &[Finding]) -> Alone {
+    let errors = || findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let has = |code| findings.iter().any(|finding| finding.code == code);
+    if errors().any(|error| error.code.on_error == OnError::Fail) || has(&code::TAR_PARTIAL_BLOCK) {
+        Alone::Broken
+    } else if has(&code::TAR_END_MISSING) || has(&code::TAR_END_SHORT) {
+        Alone::EndsBetweenMembers
+    } else if errors().next().is_some() {
+        Alone::Unknown
+    } else {
+        Alone::Complete
+    }
+}

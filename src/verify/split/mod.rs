@@ -1,0 +1,259 @@
+//! Finds the *parts* that the program `split` has made of an archive, such as `site.tar.gz.aa` and `site.tar.gz.ab`.
+//!
+//! The path of the first part stands for the whole archive. [`Archive::of`] joins the parts, so commands need no
+//! special code for them. The *joined name* is the name without the counter, such as `site.tar.gz`.
+//!
+//! The parts are found by trying the next name, and not by listing the directory. That also works on a web server, and
+//! for a user who may not list a bucket.
+//!
+//! [`Archive::of`]: crate::Archive::of
+
+mod evidence;
+mod names;
+mod report;
+mod sidecars;
+
+use veritar_archive::{ExpectedContent, FileName};
+use veritar_io::ArchivePath;
+
+use evidence::{Candidates, Head, short_inner_part};
+use names::{PartName, Style};
+
+pub use report::PARTS_DETAIL;
+pub use sidecars::{
+    detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
+};
+
+/// The search for further parts ends after this many missing names in a row. The archive is then reported as truncated.
+/// A small number keeps unrelated files out of the set, and saves requests to object stores.
+const MAX_GAP: usize = 4;
+
+/// The maximum number of parts. Some web servers answer for any name, and the search would then never end.
+const MAX_PARTS: usize = 100_000;
+
+/// A part that exists.
+#[derive(Debug, Clone)]
+pub(crate) struct Part {
+    pub(crate) path: ArchivePath,
+    pub(crate) bytes: u64,
+    /// The names of the missing parts between the previous part and this one.
+    missing_before: Vec<String>,
+}
+
+impl Part {
+    /// Returns `None` unless `path` is a regular file or an object.
+    fn at(path: &ArchivePath) -> Option<Self> {
+        let mut path = Some(path).filter(|path| !path.is_directory())?.clone();
+        if let ArchivePath::Object(object) = &mut path {
+            object.info = Some(object.find()?);
+        }
+        Some(Self { bytes: path.bytes()?, path, missing_before: Vec::new() })
+    }
+
+    fn next_to(sibling: &ArchivePath, name: &PartName) -> Option<Self> {
+        Self::at(&sibling.with_file_name(&name.name())?)
+    }
+
+    fn name(&self) -> &str {
+        self.path.file_name().unwrap_or_default()
+    }
+}
+
+/// An archive that consists of parts.
+#[derive(Debug)]
+pub(crate) struct SplitArchive {
+    /// The parts that exist, in order. There is at least one.
+    parts: Vec<Part>,
+    joined_name: String,
+    /// The name of the part before the first one that exists, if the start of the archive is missing.
+    missing_start: Option<String>,
+    /// The name of a part that is too short, although another follows it.
+    short_part: Option<String>,
+    /// The name of a file that is named like the second part, although the first part is complete alone.
+    unused_file: Option<String>,
+    /// Whether the content is a dump or database without layers, in which nothing shows that bytes were lost or added.
+    is_single_file: bool,
+}
+
+impl SplitArchive {
+    /// Returns the archive whose first remaining part is at `path`, or `None` if the file is not such a part.
+    pub(crate) fn find(path: &ArchivePath) -> Option<Self> {
+        Self::with_counter(path).or_else(|| Self::without_counter(path))
+    }
+
+    /// Like [`Self::find`], but only for a part whose name ends with a counter.
+    pub(crate) fn with_counter(path: &ArchivePath) -> Option<Self> {
+        let counter = PartName::parse(path.file_name()?)?;
+        let mut parts = files_from(path, &counter)?;
+        let (mut head, style) = (Head::of(&parts)?, counter.style());
+        let count = Candidates { parts: &parts, style, head: &head }.count_before_next_archive();
+        let is_before_archive = count < parts.len();
+        if is_before_archive {
+            parts.truncate(count);
+            head = Head::of(&parts)?;
+        }
+        let archive = Self::new(parts, counter.joined_name(), &head);
+
+        // Numbers start at 0 or at 1, so only the content shows whether number 1 is the first part.
+        let is_first = counter.value() == 0 || (counter.can_be_first() && head.begins_archive());
+        if !is_first {
+            return archive.without_start(&counter, &head);
+        }
+        // Under the name of a backup, unknown content is more likely a damaged start than another kind of file.
+        let is_backup = head.begins_archive() || (suggests_backup(&counter) && style != Style::Digit);
+        if !is_backup {
+            return None;
+        }
+
+        let candidates = Candidates { parts: &archive.parts, style, head: &head };
+        if candidates.is_first_incomplete() {
+            return Some(archive);
+        }
+        // A first part can also be alone. Letters show that it comes from `split`, and so does a tar that lacks its end.
+        let is_lone_part = match style {
+            Style::Letters => true,
+            Style::Padded => !is_before_archive && candidates.is_first_cut_between_members(),
+            Style::Digit => false,
+        };
+        is_lone_part.then(|| archive.with_first_part_only())
+    }
+
+    /// Like [`Self::find`], but only for a part that has the joined name, such as `site.tar.gz` before `site.tar.gz.1`.
+    pub(crate) fn without_counter(path: &ArchivePath) -> Option<Self> {
+        let name = path.file_name().filter(|_| is_cheap_to_search(path))?;
+        let second = PartName::possible_seconds(name).find(|second| Part::next_to(path, second).is_some())?;
+        let style = second.style();
+        let mut parts = vec![Part::at(path)?];
+        parts.extend(later_parts(path, Some(second.clone())));
+        let head = Head::of(parts.get(..1)?).filter(Head::begins_archive)?;
+
+        // The file may also be a copy of the archive that was split, and the next file is then the real first part.
+        if Head::of(parts.get(1..)?)?.is_same_start(&head) {
+            return None;
+        }
+        parts.truncate(Candidates { parts: &parts, style, head: &head }.count_before_next_archive());
+        if !(Candidates { parts: &parts, style, head: &head }).is_first_incomplete() {
+            return None;
+        }
+
+        // `NAME.2` may be the second part or the third. In a dump, nothing else would show that a piece is missing.
+        if head.is_single_file() && !second.can_be_first() {
+            parts.get_mut(1)?.missing_before.extend(second.previous().map(|name| name.name()));
+        }
+        Some(Self::new(parts, name, &head))
+    }
+
+    /// Marks the start of the archive as missing. Returns `None` if the files may be something other than later parts.
+    fn without_start(self, counter: &PartName, head: &Head) -> Option<Self> {
+        let has_equal_parts =
+            matches!(self.parts.as_slice(), [first, second, ..] if first.bytes > 0 && first.bytes == second.bytes);
+        let is_part = match counter.style() {
+            // A later part of a plain tar can begin with a header, so its content proves nothing.
+            Style::Letters => has_equal_parts || suggests_backup(counter) || counter.has_default_prefix(),
+            Style::Padded if head.begins_archive() => false,
+            Style::Padded if suggests_backup(counter) => has_equal_parts || head.is_unrecognised(),
+            Style::Padded => counter.has_default_prefix() && head.is_binary(),
+            Style::Digit => false,
+        };
+        // A high counter may be an ordinary suffix, as in `site.tar.gz`.
+        let is_counter = counter.value() <= MAX_GAP || has_equal_parts;
+        let missing_start = Some(counter.previous()?.name());
+        (is_part && is_counter).then_some(Self { missing_start, ..self })
+    }
+
+    fn with_first_part_only(mut self) -> Self {
+        self.unused_file = self.parts.get(1).map(|second| second.name().to_owned());
+        self.parts.truncate(1);
+        Self { short_part: None, ..self }
+    }
+
+    fn new(parts: Vec<Part>, joined_name: &str, head: &Head) -> Self {
+        Self {
+            short_part: short_inner_part(&parts).map(|part| part.name().to_owned()),
+            parts,
+            joined_name: joined_name.to_owned(),
+            missing_start: None,
+            unused_file: None,
+            is_single_file: head.is_single_file(),
+        }
+    }
+
+    pub(crate) fn parts(&self) -> &[Part] {
+        &self.parts
+    }
+
+    pub(crate) fn joined_name(&self) -> &str {
+        &self.joined_name
+    }
+
+    /// Whether the names or a missing part show that this is a backup, whatever the first part holds.
+    pub(crate) fn is_known_backup(&self) -> bool {
+        self.has_gap() || FileName::new(self.joined_name.as_bytes()).promise().is_backup()
+    }
+
+    /// Returns the size of all parts that exist.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.parts.iter().fold(0, |sum, part| sum.saturating_add(part.bytes))
+    }
+
+    /// Whether a part is missing before the last one that exists.
+    pub(crate) fn has_gap(&self) -> bool {
+        self.missing_start.is_some() || self.parts.iter().any(|part| !part.missing_before.is_empty())
+    }
+
+    /// Returns the parts in order, with `None` for each one that is missing between them.
+    pub(crate) fn parts_and_gaps(&self) -> impl Iterator<Item = Option<&Part>> {
+        self.parts.iter().flat_map(|part| part.missing_before.iter().map(|_| None).chain([Some(part)]))
+    }
+}
+
+/// Whether the joined name is that of an archive, a dump or a compressed file.
+fn suggests_backup(counter: &PartName) -> bool {
+    let promise = FileName::new(counter.joined_name().as_bytes()).promise();
+    promise.is_backup() || matches!(promise, ExpectedContent::Wrapped | ExpectedContent::Sql)
+}
+
+/// Returns the file at `path` and those whose names follow its `counter`. Returns `None` if an earlier name exists, or
+/// if nothing suggests that the file is a part.
+fn files_from(path: &ArchivePath, counter: &PartName) -> Option<Vec<Part>> {
+    let exists = |name: &PartName| Part::next_to(path, name).is_some();
+    // Most names end with two letters or a number, as `site.tar.gz` does. They must be rejected quickly.
+    let is_low = counter.value() <= MAX_GAP;
+    let has_next = || is_cheap_to_search(path) && counter.next(exists).is_some_and(|next| exists(&next));
+    if !is_low && !has_next() {
+        return None;
+    }
+    let mut earlier = std::iter::successors(counter.previous(), PartName::previous).take(MAX_GAP + 1);
+    if earlier.any(|name| exists(&name)) {
+        return None;
+    }
+
+    let later = later_parts(path, counter.next(exists));
+    if later.is_empty() && !suggests_backup(counter) && !counter.has_default_prefix() {
+        return None;
+    }
+    Some(std::iter::once(Part::at(path)?).chain(later).collect())
+}
+
+/// Whether trying other names in the directory of `path` costs no requests.
+fn is_cheap_to_search(path: &ArchivePath) -> bool {
+    match path {
+        ArchivePath::Object(object) => object.is_listed(),
+        _ => true,
+    }
+}
+
+/// Returns the files in the directory of `sibling` that have the name `start` and the names after it.
+fn later_parts(sibling: &ArchivePath, start: Option<PartName>) -> Vec<Part> {
+    let exists = |name: &PartName| Part::next_to(sibling, name).is_some();
+    let mut parts = Vec::new();
+    let mut missing = Vec::new();
+    for name in std::iter::successors(start, |name| name.next(exists)).take(MAX_PARTS) {
+        match Part::next_to(sibling, &name) {
+            Some(part) => parts.push(Part { missing_before: std::mem::take(&mut missing), ..part }),
+            None if missing.len() < MAX_GAP => missing.push(name.name()),
+            None => break,
+        }
+    }
+    parts
+}
