@@ -22,7 +22,7 @@ use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
 use crate::settle::ReadOutcome;
-use crate::split::SplitArchive;
+use crate::split::{SplitArchive, put_missing_parts_first};
 use crate::verification::VerifyOptions;
 use crate::verifier::Verified;
 
@@ -318,6 +318,7 @@ fn final_findings(
 
     let mut findings = capped.finish(&Location::whole());
     sort_by_location(&mut findings);
+    put_missing_parts_first(&mut findings);
     for finding in &mut findings {
         simplify_location(&mut finding.location, grading.format);
     }

@@ -26,6 +26,7 @@ use crate::options::ReadOptions;
 use crate::repair::{
     Certainty, ExpectedMembers, NewArchive, NewFile, RepairChange, RepairError, RepairRequest, Repaired, repair,
 };
+use crate::split::SplitArchive;
 
 /// The name of a single file that is salvaged from a stream.
 const NAMELESS_FILE: &[u8] = b"salvaged-content";
@@ -109,9 +110,11 @@ pub fn extract_salvaged(
     })?;
 
     let job = ExtractionJob { staging, options, policy: Policy::Salvage, damaged: None };
+    let split = SplitArchive::find(archive).filter(|_| volumes.is_empty());
+    let file_name = split.as_ref().map(SplitArchive::joined_name).or(archive.file_name());
     let in_memory = |file: &Bytes| {
         let source = Box::new(MemorySource::new(file.clone()));
-        Archive::from_source(&archive.name(), source).with_file_name(archive.file_name())
+        Archive::from_source(&archive.name(), source).with_file_name(file_name)
     };
     let original = |file: &Bytes| in_memory(file).compared_with(request.records.iter().cloned());
     let all_volumes =
@@ -129,7 +132,7 @@ pub fn extract_salvaged(
                 RepairChange::Members(new) => {
                     // The new archive has no layers, whatever its name says.
                     let open = || in_memory(&content).encrypted_later(true);
-                    let name = name_of_single_file(archive.file_name()).unwrap_or(NAMELESS_FILE);
+                    let name = name_of_single_file(file_name).unwrap_or(NAMELESS_FILE);
                     let (extraction, names) = extract_members(&job, new, (&content, name), &open, secrets)?;
                     (extraction, Some(names))
                 }

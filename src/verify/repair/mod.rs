@@ -39,7 +39,7 @@ use crate::compare::Record;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::parity::ParityAssessment;
-use crate::split::SplitArchive;
+use crate::split::{SplitArchive, put_missing_parts_first};
 use check::ArchiveCheck;
 
 pub use assessment::{AssessedMember, Certainty, SalvageAssessment, assess_members};
@@ -313,6 +313,7 @@ impl<F: NewFile> RepairJob<'_, F> {
     fn repair_volumes(&mut self) -> Result<Repaired<F>, RepairError> {
         let check = ArchiveCheck::of(self.archive(self.request.options), self.request.options, self.secrets)?;
         self.damage.clone_from(&check.damage);
+        put_missing_parts_first(&mut self.damage);
         match check.only_limit() {
             Some(limit) => Ok(Repaired::Limited(limit.clone())),
             None => self.salvage(&check),

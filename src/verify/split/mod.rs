@@ -20,6 +20,7 @@ use evidence::{Candidates, Head, short_inner_part};
 use names::{PartName, Style};
 
 pub use report::PARTS_DETAIL;
+pub(crate) use report::put_missing_parts_first;
 pub use sidecars::{
     detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
 };
@@ -109,7 +110,7 @@ impl SplitArchive {
         if candidates.is_first_incomplete() {
             return Some(archive);
         }
-        // A first part can also be alone. Letters show that it comes from `split`, and so does a tar that lacks its end.
+        // A first part can also be alone. Letters show that it comes from `split`, and so does a tar without an end.
         let is_lone_part = match style {
             Style::Letters => true,
             Style::Padded => !is_before_archive && candidates.is_first_cut_between_members(),
@@ -152,7 +153,7 @@ impl SplitArchive {
             Style::Letters => has_equal_parts || suggests_backup(counter) || counter.has_default_prefix(),
             Style::Padded if head.begins_archive() => false,
             Style::Padded if suggests_backup(counter) => has_equal_parts || head.is_unrecognised(),
-            Style::Padded => counter.has_default_prefix() && head.is_binary(),
+            Style::Padded => counter.has_default_prefix() && (has_equal_parts || head.is_binary()),
             Style::Digit => false,
         };
         // A high counter may be an ordinary suffix, as in `site.tar.gz`.

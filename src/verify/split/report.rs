@@ -76,6 +76,11 @@ impl SplitArchive {
     }
 }
 
+/// Moves the findings about missing parts to the front, because they are the cause of the others.
+pub(crate) fn put_missing_parts_first(findings: &mut [Finding]) {
+    findings.sort_by_key(|finding| finding.code != &code::VOLUME_PART_MISSING);
+}
+
 impl Outcome {
     /// Returns the file names of the parts, if the archive was written by `split` and its format was recognised.
     #[doc(hidden)]

@@ -445,3 +445,33 @@ fn a_web_server_without_ranges_is_read_from_start_to_end() {
         assert!(out.contains(&format!("http://{}/{name}", server.address)), "{out}");
     }
 }
+
+#[test]
+#[ignore = "nightly: starts a store"]
+fn parts_by_split_are_joined_in_a_store() {
+    let Some(server) = servers::seaweed("parts_by_split_are_joined_in_a_store") else { return };
+    run_with_store(&server, "parts_are_written", "s3://backups/");
+    for url in ["s3://backups/whole/", "s3://backups/whole/ucp.tar.aa"] {
+        let (code, out, error) = run(&server, &server.address, &["verify", url, "--format", "json"]);
+        let archives = &serde_json::from_str::<Value>(&out).unwrap()["archives"];
+        assert!(code == 0 && archives[0]["parts"][2] == "ucp.tar.ac" && archives[1].is_null(), "{out}{error}");
+    }
+    for url in ["s3://backups/gap/", "s3://backups/gap/ucp.tar.aa"] {
+        let (code, out, error) = run(&server, &server.address, &["verify", url]);
+        assert!(code == 1 && out.contains("volume/part-missing") && out.contains("ucp.tar.ab"), "{out}{error}");
+    }
+}
+
+#[test]
+#[ignore = "the test of split archives runs it, with credentials"]
+fn parts_are_written() {
+    let Ok(url) = std::env::var(URL) else { return };
+    let archive = std::fs::read(at("good/ucp-mke-3.4.5.tar")).unwrap();
+    let parts: Vec<&[u8]> = archive.chunks(archive.len().div_ceil(3)).collect();
+    for (directory, suffix, index) in
+        [("whole", "aa", 0), ("whole", "ab", 1), ("whole", "ac", 2), ("gap", "aa", 0), ("gap", "ac", 2)]
+    {
+        let object = ObjectUrl::parse(&format!("{url}{directory}/ucp.tar.{suffix}")).unwrap().unwrap();
+        object.put(parts[index].to_vec()).unwrap();
+    }
+}
