@@ -66,7 +66,11 @@ fn possible_records(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> V
     candidates.push((archive.with_file_name(DIRECTORY_CHECKSUMS), RecordKind::Checksums(ChecksumScope::Directory)));
     if let Some(lists) = lists {
         for (name, scope) in lists.unusual_names(archive) {
-            candidates.push((archive.with_file_name(&name), RecordKind::Checksums(scope)));
+            // No file has the joined name of a split archive, so its usual checksum file also counts as unusual.
+            let path = archive.with_file_name(&name);
+            if candidates.iter().all(|(known, _)| *known != path) {
+                candidates.push((path, RecordKind::Checksums(scope)));
+            }
         }
     }
     candidates.into_iter().filter_map(|(path, kind)| Some((path?, kind))).collect()

@@ -52,9 +52,13 @@ impl Head {
     /// Whether the bytes begin an archive or a dump. Kinds that any bytes can have by chance do not count.
     pub(super) fn begins_archive(&self) -> bool {
         use ContentKind as Kind;
-        let is_text = matches!(self.kind, Kind::Script | Kind::ErrorMessage | Kind::ShortText | Kind::Ordinary);
         let is_blank = matches!(self.kind, Kind::Empty | Kind::Zeros);
-        !is_text && !is_blank && !matches!(self.kind, Kind::PossibleLayer | Kind::Mangled | Kind::Unknown)
+        !self.is_text() && !is_blank && !matches!(self.kind, Kind::PossibleLayer | Kind::Unknown)
+    }
+
+    pub(super) fn is_text(&self) -> bool {
+        use ContentKind as Kind;
+        matches!(self.kind, Kind::Script | Kind::ErrorMessage | Kind::ShortText | Kind::Ordinary | Kind::Mangled)
     }
 
     /// Whether the bytes are neither a known format nor the typical remains of a failed backup, such as a message.
@@ -203,7 +207,7 @@ pub(super) fn short_inner_part(parts: &[Part]) -> Option<&Part> {
     (!is_split_by_lines).then_some(short)
 }
 
-fn ends_with_newline(part: &Part) -> bool {
+pub(super) fn ends_with_newline(part: &Part) -> bool {
     let Some(offset) = part.bytes.checked_sub(1) else { return false };
     let mut last = [0];
     part.path.read_at().and_then(|file| file.read_inside(offset, &mut last)).is_ok() && last == *b"\n"

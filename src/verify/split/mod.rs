@@ -16,7 +16,7 @@ mod sidecars;
 use veritar_archive::{ExpectedContent, FileName};
 use veritar_io::ArchivePath;
 
-use evidence::{Candidates, Head, short_inner_part};
+use evidence::{Candidates, Head, ends_with_newline, short_inner_part};
 use names::{PartName, Style};
 
 pub use report::PARTS_DETAIL;
@@ -74,6 +74,8 @@ pub(crate) struct SplitArchive {
     unused_file: Option<String>,
     /// Whether the content is a dump or database without layers, in which nothing shows that bytes were lost or added.
     is_single_file: bool,
+    /// Whether the first part begins an archive or a dump.
+    has_known_start: bool,
 }
 
 impl SplitArchive {
@@ -154,7 +156,11 @@ impl SplitArchive {
             Style::Padded if head.begins_archive() => false,
             Style::Padded if suggests_backup(counter) => has_equal_parts || head.is_unrecognised(),
             Style::Padded => counter.has_default_prefix() && (has_equal_parts || head.is_binary()),
-            Style::Digit => false,
+            Style::Digit => {
+                // Rotated scripts can have the same size, but they end with a complete line.
+                let is_cut_text = head.is_text() && !self.parts.first().is_some_and(ends_with_newline);
+                suggests_backup(counter) && has_equal_parts && (head.is_unrecognised() || is_cut_text)
+            }
         };
         // A high counter may be an ordinary suffix, as in `site.tar.gz`.
         let is_counter = counter.value() <= MAX_GAP || has_equal_parts;
@@ -176,6 +182,7 @@ impl SplitArchive {
             missing_start: None,
             unused_file: None,
             is_single_file: head.is_single_file(),
+            has_known_start: head.begins_archive(),
         }
     }
 
@@ -189,7 +196,9 @@ impl SplitArchive {
 
     /// Whether the names or a missing part show that this is a backup, whatever the first part holds.
     pub(crate) fn is_known_backup(&self) -> bool {
-        self.has_gap() || FileName::new(self.joined_name.as_bytes()).promise().is_backup()
+        // Files with an unknown start are only joined if their names suggest a backup.
+        let is_joined_by_name = !self.has_known_start && self.parts.len() > 1;
+        self.has_gap() || is_joined_by_name || FileName::new(self.joined_name.as_bytes()).promise().is_backup()
     }
 
     /// Returns the size of all parts that exist.

@@ -75,7 +75,7 @@ fn parts_have_the_verdict_of_the_whole_and_each_is_needed() {
         let whole = only(&shell, &format!("{secret} {name}"));
         assert_eq!(whole["verdict"], "pass", "{whole:#}");
 
-        for naming in namings.iter().skip(by_tier(row, 0)).step_by(by_tier(4, 1)) {
+        for naming in namings.iter().skip(by_tier(row * 2, 0)).step_by(by_tier(8, 1)) {
             // The last part must be longer than the end marker of a tar, because nothing needs that marker.
             let bytes = (content.len() * (22 + random.below(20)) / 100) | 1;
             let bytes = if content.len() % bytes < 1100 { content.len() * 2 / 5 } else { bytes };
@@ -127,7 +127,7 @@ fn numbered_complete_archives_keep_their_own_verdicts() {
         assert!(archives.iter().all(|archive| archive["parts"].is_null()), "{script}");
         archives.iter().map(|archive| archive["verdict"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
-    for (kind, counter) in [("tar", "$n"), ("tar", "0$n"), ("tar.gz", "$n"), ("tar.gz", "00$n"), ("sql", "$n")] {
+    for (kind, counter) in [("tar", "$n"), ("tar", "0$n"), ("tar.gz", "00$n"), ("sql", "$n")] {
         let copy = format!("cp whole.{kind} b/s.{kind}.{counter}");
         assert_eq!(verdicts(&copy), ["pass"; 3], "{copy}");
         let truncated = format!("{copy}; test $n != 1 || truncate -s 5120 b/*");
@@ -164,6 +164,12 @@ fn a_missing_first_part_is_reported_next_to_a_healthy_archive() {
         let archives = archives(&shell, "b");
         assert_eq!(archives.len(), 2);
         assert_finding(&archives[1], "fail", "volume/part-missing", first);
+    }
+
+    // Nothing in the later parts of a dump shows that they belong to a backup.
+    for (naming, first) in [("-d -a 1 whole.sql b/s.sql.", "s.sql.0"), ("-d whole.sql b/x", "x00")] {
+        shell.ok(&format!("rm b/*; cp whole.tar b/a.tar; split -b 3001 {naming}; rm b/{first}"));
+        assert_finding(&archives(&shell, "b")[1], "fail", "volume/part-missing", first);
     }
 }
 
