@@ -24,6 +24,7 @@ pub enum Format {
     File,
     /// A directory whose files are read like the members of an archive.
     Folder,
+    Age,
 }
 
 impl Format {
@@ -38,6 +39,7 @@ impl Format {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::OpenPgp => "openpgp",
+            Self::Age => "age",
             Self::Gzip => "gzip",
             Self::Zstd => "zstd",
             Self::Xz => "xz",

@@ -63,6 +63,7 @@
 //! from this decoder.
 #![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
 
+mod age;
 mod bomb_guard;
 mod bzip2;
 mod codec;
@@ -92,6 +93,7 @@ mod zip;
 mod zstd;
 mod zstd_encoder;
 
+pub use age::has_age_identity;
 pub use gzip::gzip_header_bytes;
 pub use layer::{Layer, OpenedLayer};
 pub use layer_report::{Format, Integrity, LayerReport};
@@ -117,6 +119,7 @@ pub use untrusted::{discard_untrusted, is_complete};
 pub use zstd_encoder::{ZstdEncoder, zstd_levels};
 
 // Only the tests, benchmarks and fuzz targets use these.
+pub use age::open_age;
 pub use bzip2::open_bzip2;
 pub use compress::open_compress;
 pub use gzip::open_gzip;

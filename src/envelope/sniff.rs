@@ -3,7 +3,7 @@
 use veritar_core::to_usize;
 
 use crate::layer_report::Format;
-use crate::{openpgp, zip};
+use crate::{age, openpgp, zip};
 
 /// The layer format that begins with `head`, the first bytes of a stream.
 pub fn sniff(head: &[u8]) -> Option<Format> {
@@ -18,6 +18,7 @@ pub fn sniff(head: &[u8]) -> Option<Format> {
         [b'B', b'Z', b'h', b'1'..=b'9', 0x31, 0x41, 0x59, 0x26, 0x53, 0x59, ..]
         | [b'B', b'Z', b'h', b'1'..=b'9', 0x17, 0x72, 0x45, 0x38, 0x50, 0x90, ..] => Some(Format::Bzip2),
         [b'P', b'K', 3, 4, ..] if zip::holds_database(head) => Some(Format::Zip),
+        _ if age::is_age(head) => Some(Format::Age),
         _ => openpgp::detect_message(head).map(|_| Format::OpenPgp),
     }
 }

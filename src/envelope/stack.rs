@@ -12,7 +12,7 @@ use crate::salvage::SalvagedArchive;
 use crate::sniff::sniff;
 use crate::threaded::on_own_thread;
 use crate::trust::TrustPolicy;
-use crate::{bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zip, zstd};
+use crate::{age, bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zip, zstd};
 
 /// A format is detected from this many bytes. So many are needed because text may precede an armored message.
 const HEAD_BYTES: usize = 4096;
@@ -138,6 +138,7 @@ pub fn open_layer(
         Format::Lzip => OpenedLayer::Readable(lzip::open_lzip(layer, depth, limits)),
         Format::Lz4 => OpenedLayer::Readable(lz4::open_lz4(layer, depth, limits)),
         Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),
+        Format::Age => age::open_age(layer, depth, limits, secrets)?,
         Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, secrets, threads)?,
         Format::Zip => OpenedLayer::Readable(zip::open_zip(layer, depth, limits)),
         Format::Tar | Format::Cpio | Format::File | Format::Folder => {

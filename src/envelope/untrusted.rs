@@ -58,6 +58,9 @@ fn discard_consequences_of_stop(depth: Depth, layers: &mut [LayerReport], findin
         &code::GZIP_TRUNCATED,
         &code::COMPRESSED_TRUNCATED,
         &code::OPENPGP_TRUNCATED,
+        &code::AGE_TRUNCATED,
+        // age cannot tell an incomplete chunk from a changed one.
+        &code::AGE_INTEGRITY,
         &code::SOURCE_EMPTY,
         &code::SOURCE_UNRECOGNISED,
         &code::TAR_NO_MEMBERS,
@@ -87,6 +90,9 @@ pub(crate) fn is_cut_short(layer: &LayerReport) -> bool {
         &code::WRAPPER_UNSUPPORTED,
         &code::OPENPGP_TRUNCATED,
         &code::OPENPGP_MALFORMED,
+        &code::AGE_TRUNCATED,
+        &code::AGE_MALFORMED,
+        &code::AGE_INTEGRITY,
         &code::LIMIT_REACHED,
     ];
     layer.findings.iter().any(|finding| codes.contains(&finding.code))

@@ -322,6 +322,7 @@ pub(crate) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Fi
     let expected = match suffix.as_str() {
         "gz" | "tgz" => Some(Format::Gzip),
         "gpg" | "pgp" | "asc" => Some(Format::OpenPgp),
+        "age" => Some(Format::Age),
         "zst" | "tzst" => Some(Format::Zstd),
         "xz" | "txz" => Some(Format::Xz),
         "bz2" | "tbz" | "tbz2" => Some(Format::Bzip2),

@@ -163,7 +163,7 @@ pub(crate) enum RequiredEncryption {
 impl RequiredEncryption {
     pub(crate) fn new(expected: ExpectedEncryption, file_name: Option<&str>) -> Self {
         let suffix = file_name.and_then(|name| name.rsplit_once('.')).map(|(_, suffix)| suffix.to_ascii_lowercase());
-        let is_named_like_encrypted = matches!(suffix.as_deref(), Some("gpg" | "pgp" | "asc" | "enc"));
+        let is_named_like_encrypted = matches!(suffix.as_deref(), Some("gpg" | "pgp" | "asc" | "age" | "enc"));
         match expected {
             // No secret was given.
             ExpectedEncryption::Unknown => Self::Optional,

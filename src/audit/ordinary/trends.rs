@@ -101,6 +101,7 @@ fn compressions(record: &ArchiveRecord) -> impl Iterator<Item = &str> {
     // The innermost layer, such as tar, has no integrity status.
     let wrappers = record.layers.iter().filter(|layer| layer.integrity.is_some());
     wrappers.filter_map(|layer: &Layer| match &*layer.format {
+        "age" => None,
         "openpgp" => layer.details.get("compression").map(String::as_str),
         format => Some(format),
     })

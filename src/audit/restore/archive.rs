@@ -23,6 +23,11 @@ pub(super) fn needs_secret_key(archive: &ArchiveRecord) -> bool {
     archive.layers.iter().any(is_for_public_keys_only)
 }
 
+/// Returns whether the secret key of the archive is an identity of age.
+pub(super) fn needs_age_identity(archive: &ArchiveRecord) -> bool {
+    archive.layers.iter().any(|layer| layer.format == "age" && layer.details.contains_key("recipients"))
+}
+
 /// Returns whether veritar reads the archive only with `--allow-unauthenticated`. Such an archive is part of a restore
 /// only if the user has given that option to the audit.
 pub(super) fn is_unauthenticated(archive: &ArchiveRecord) -> bool {
@@ -68,13 +73,14 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     }
 }
 
-/// Returns whether gpg 2.2 cannot decrypt a layer correctly. That has two possible reasons:
+/// Returns whether gpg 2.2 cannot decrypt a layer correctly. That has three possible reasons:
 ///
+/// - The layer is encrypted with age. The program `age` is no substitute, because it cannot read a passphrase file.
 /// - The layer uses SEIPD v2, the encrypted packet of RFC 9580, which gpg does not support.
 /// - The content is marked as text (mode `t`), as in UCP backups before 2020. gpg then drops every carriage return.
 fn is_unsupported_by_gpg(layer: &Layer) -> bool {
     let has = |name: &str, value: &str| layer.details.get(name).is_some_and(|known| known == value);
-    has("packet", "SEIPD v2") || has("mode", "t")
+    layer.format == "age" || has("packet", "SEIPD v2") || has("mode", "t")
 }
 
 /// Returns the command that decodes a layer.

@@ -248,7 +248,9 @@ impl<'a> RestoreSet<'a> {
 
     /// Describes the file with the secret key. Only the archives that are piped into a product are decrypted with gpg.
     fn secret_key_file(self) -> &'static str {
-        if self.ucp.into_iter().chain(self.dtr).any(archive::needs_secret_key) {
+        if self.archives().any(archive::needs_age_identity) {
+            "file `secret-key` with the age identity"
+        } else if self.ucp.into_iter().chain(self.dtr).any(archive::needs_secret_key) {
             "file `secret-key` with the OpenPGP key, also imported into gpg"
         } else {
             "file `secret-key` with the OpenPGP key"

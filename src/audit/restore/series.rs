@@ -197,7 +197,7 @@ impl Plan<'_> {
         }
 
         let mut unpack = format!("veritar extract {} --to {own_directory}", shell_quoted(&member_path));
-        let is_encrypted = [".gpg", ".pgp", ".asc"].iter().any(|suffix| database.member.ends_with(suffix));
+        let is_encrypted = [".gpg", ".pgp", ".asc", ".age"].iter().any(|suffix| database.member.ends_with(suffix));
         if is_encrypted && !self.secret_options.is_empty() {
             unpack = format!("{unpack} {}", self.secret_options);
         }

@@ -108,9 +108,9 @@ pub(crate) struct SecretArgs {
         hide_short_help = true
     )]
     pub(crate) unlock_key_file: Vec<PathBuf>,
-    /// Decrypt with the OpenPGP secret key in this file (repeatable)
+    /// Decrypt with the OpenPGP secret key or age identity in this file (repeatable)
     ///
-    /// The file may be binary or ASCII-armored.
+    /// An OpenPGP key may be binary or ASCII-armored. A file from `age-keygen` may hold several identities.
     #[arg(long, value_name = "FILE", env = "VERITAR_SECRET_KEY", help_heading = "Secrets", hide_short_help = true)]
     pub(crate) secret_key: Vec<PathBuf>,
 }

@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use veritar_audit::JOB_FILES;
 use veritar_core::{ExpectedEncryption, Secret, SecretProvider, decode_text, escaped, escaped_path, shell_quoted};
-use veritar_envelope::has_secret_key;
+use veritar_envelope::{has_age_identity, has_secret_key};
 use veritar_probe::UnlockKey;
 use veritar_verify::document::SecretOptions;
 use zeroize::Zeroizing;
@@ -144,8 +144,9 @@ impl Secrets {
         let mut secret_keys = Vec::new();
         for path in &typed.secret_key {
             let key = whole_secret("secret key", path)?;
-            if !has_secret_key(&key) {
-                output::print_warning(&format!("{} contains no OpenPGP secret key", escaped_path(path)));
+            if !has_secret_key(&key) && !has_age_identity(&key) {
+                let path = escaped_path(path);
+                output::print_warning(&format!("{path} contains no OpenPGP secret key and no supported age identity"));
             }
             secret_keys.push(key);
         }

@@ -31,8 +31,6 @@ const ARCHIVES: &[Signature] = &[
     (0, b"\x89LZO\0\r\n\x1A\n", "an lzop file; `lzop --decompress` reads it"),
     (0, b"LRZI\0", "an lrzip file; `lrzip --decompress` reads it"),
     (0, b"\xFF\x06\0\0sNaPpY", "a framed snappy stream"),
-    (0, b"age-encryption.org/v1", "a file encrypted by age; `age --decrypt` reads it"),
-    (0, b"-----BEGIN AGE ENCRYPTED FILE-----", "a file encrypted by age; `age --decrypt` reads it"),
     (0, b"AES\x02\0", "a file encrypted by AES Crypt; `aescrypt -d` reads it"),
     (0, b"scrypt\0", "a file encrypted by scrypt; `scrypt dec` reads it"),
     (0, b"RCLONE\0\0", "a file encrypted by rclone; download it with rclone"),

@@ -271,7 +271,12 @@ impl PartsDecoder<'_, '_> {
 
     /// Adds the content that the strict decoder returned before it stopped.
     fn add_unfinished(&mut self, format: Format, input: &Salvaged, content: Option<Salvaged>) -> io::Result<()> {
-        self.add(format, input, content.unwrap_or_default())?;
+        let mut content = content.unwrap_or_default();
+        // age authenticates each chunk before it releases the content.
+        if format == Format::Age {
+            content.prove_start(to_u64(content.bytes.len()));
+        }
+        self.add(format, input, content)?;
         self.add_gap();
         Ok(())
     }

@@ -150,6 +150,7 @@ fn compared_with(path: &str, archive: &str) -> String {
 
 fn layer_check(layer: &Layer, outcome: &Outcome) -> Option<String> {
     match (layer.format, layer.integrity) {
+        ("age", Some(Integrity::Verified)) => Some("age integrity".to_owned()),
         ("openpgp", Some(Integrity::Verified)) => Some("OpenPGP integrity".to_owned()),
         (format, Some(Integrity::Verified)) => Some(format!("{format} checksum")),
         (format @ ("tar" | "cpio"), None) => Some(counted(outcome.inventory.entries, &format!("{format} member"))),

@@ -118,7 +118,7 @@ pub fn extract_salvaged(
     let mut run = |open: &dyn Fn() -> Archive| job.run(ArchiveInput { archive: open(), again: Some(open) }, secrets);
 
     let result = match repair.result {
-        Repaired::Nothing => Salvaged::Nothing,
+        Repaired::Nothing | Repaired::CannotEncrypt => Salvaged::Nothing,
         Repaired::Limited(limit) => Salvaged::Limited(limit),
         Repaired::Intact { .. } if !volumes.is_empty() => Salvaged::Unchanged(Box::new(run(&all_volumes)?)),
         Repaired::Intact { .. } => Salvaged::Unchanged(Box::new(run(&|| original(&repair.old_file))?)),

@@ -101,6 +101,8 @@ pub enum Repaired<F> {
     },
     /// No member could be read.
     Nothing,
+    /// Members can be salvaged, but the archive is encrypted with age, which veritar does not write.
+    CannotEncrypt,
     /// Reading stopped at a limit, so a new archive would lack members that may be intact.
     Limited(Finding),
     /// A new file was written.

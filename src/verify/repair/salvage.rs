@@ -143,6 +143,10 @@ impl<F: NewFile> RepairJob<'_, F> {
         assessment: SalvageAssessment,
         options: &ReadOptions,
     ) -> Result<Repaired<F>, RepairError> {
+        // A new archive without this layer would expose the content.
+        if self.request.keeps_layers && archive.layers.iter().any(|layer| layer.format == Format::Age) {
+            return Ok(Repaired::CannotEncrypt);
+        }
         let layers = if self.request.keeps_layers { self.new_layers(&archive)? } else { Vec::new() };
         (self.request.progress)("writing the new archive");
         let mut file = BufWriter::with_capacity(WRITE_BUFFER_BYTES, (self.create)()?);
@@ -155,7 +159,8 @@ impl<F: NewFile> RepairJob<'_, F> {
             return Ok(Repaired::Nothing);
         }
 
-        let compression = archive.layers.last().map(|layer| layer.format).filter(|format| *format != Format::OpenPgp);
+        let innermost = archive.layers.last().map(|layer| layer.format);
+        let compression = innermost.filter(|format| !matches!(format, Format::OpenPgp | Format::Age));
         if let (Some(Recovered::Gap), Some(format)) = (members.first(), compression) {
             self.notes.push(format!(
                 "the start of the archive is lost, and these members were found in {format} data; if the archive had \

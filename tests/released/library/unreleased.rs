@@ -45,7 +45,7 @@ has_variants! { ExtractError {
     Limit(String), Cancelled,
 } }
 
-has_variants! { Format { OpenPgp, Gzip, Zstd, Xz, Bzip2, Lzip, Lz4, Compress, Zip, Tar, Cpio, File, Folder } }
+has_variants! { Format { OpenPgp, Gzip, Zstd, Xz, Bzip2, Lzip, Lz4, Compress, Zip, Tar, Cpio, File, Folder, Age } }
 
 implements!(BackupManifest: Send);
 implements!(ExtractError: std::error::Error, From<veritar::Error>, Send, Sync);

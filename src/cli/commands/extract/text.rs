@@ -21,8 +21,8 @@ use crate::cli::reports::rows::{RowContent, TextReport};
 use crate::cli::reports::salvaged::{add_members, described};
 
 /// `--salvage` can help with errors in these areas.
-const SALVAGEABLE_AREAS: [&str; 9] =
-    ["compressed", "cpio", "gzip", "mangled", "openpgp", "rule", "salvage", "tar", "volume"];
+const SALVAGEABLE_AREAS: [&str; 10] =
+    ["age", "compressed", "cpio", "gzip", "mangled", "openpgp", "rule", "salvage", "tar", "volume"];
 
 const INCREMENTAL_WARNING: &str = "this archive is incremental, so it lacks the files that had not changed; to get \
     all files, extract the full backup and then each increment with GNU tar and its option --incremental \

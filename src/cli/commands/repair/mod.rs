@@ -130,6 +130,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
     let ending = match result {
         Repaired::Intact { is_checked } => Ending::Intact { is_checked },
         Repaired::Nothing => Ending::Nothing,
+        Repaired::CannotEncrypt => Ending::CannotEncrypt,
         Repaired::Limited(limit) => Ending::Limited(limit),
         Repaired::Written { file, change, certainty } => {
             let mut outcome = verify_new_file(&file, args, &options, &mut secrets)?;

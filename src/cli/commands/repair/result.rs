@@ -22,6 +22,7 @@ pub(super) struct Finished<'a> {
 pub(super) enum Ending {
     Intact { is_checked: bool },
     Nothing,
+    CannotEncrypt,
     Limited(Finding),
     Written(Box<WrittenFile>),
 }
@@ -39,7 +40,9 @@ impl Finished<'_> {
     pub(super) fn status(&self) -> RepairStatus {
         match &self.ending {
             Ending::Intact { .. } if self.damage.is_empty() => RepairStatus::Intact,
-            Ending::Intact { .. } | Ending::Nothing | Ending::Limited(_) => RepairStatus::NotRepaired,
+            Ending::Intact { .. } | Ending::Nothing | Ending::CannotEncrypt | Ending::Limited(_) => {
+                RepairStatus::NotRepaired
+            }
             Ending::Written(written) => match written.certainty {
                 Certainty::Proved => RepairStatus::Repaired,
                 Certainty::Probable => RepairStatus::ProbablyRepaired,
@@ -51,7 +54,9 @@ impl Finished<'_> {
     pub(super) fn exit(&self) -> Exit {
         let written = match &self.ending {
             Ending::Intact { .. } => return inspect::exit(self.damage.iter()),
-            Ending::Nothing => return inspect::worse(Exit::Inconclusive, inspect::exit(self.damage.iter())),
+            Ending::Nothing | Ending::CannotEncrypt => {
+                return inspect::worse(Exit::Inconclusive, inspect::exit(self.damage.iter()));
+            }
             Ending::Limited(_) => return Exit::Inconclusive,
             Ending::Written(written) => written,
         };
@@ -71,6 +76,7 @@ impl Finished<'_> {
                 "its layers and headers are intact, so a repair cannot correct these errors; nothing was written"
             }
             Ending::Nothing => "no member could be read, and nothing was written",
+            Ending::CannotEncrypt => "veritar cannot encrypt a new archive with age, so nothing was written",
             Ending::Limited(_) => "reading stopped at a limit, and the rest may be intact; nothing was written",
             Ending::Written(written) => return written.summary(),
         };
@@ -143,5 +149,5 @@ impl WrittenFile {
 
 /// Whether the finding only says that no secret was given.
 pub(super) fn lacks_secret(finding: &Finding) -> bool {
-    [&code::OPENPGP_PASSPHRASE_MISSING, &code::OPENPGP_KEY_MISSING].contains(&finding.code)
+    [&code::OPENPGP_PASSPHRASE_MISSING, &code::OPENPGP_KEY_MISSING, &code::AGE_SECRET_MISSING].contains(&finding.code)
 }

@@ -35,6 +35,7 @@ pub(super) fn write(out: &mut dyn TextWriter, finished: &Finished<'_>) -> io::Re
     match &finished.ending {
         Ending::Intact { is_checked } => add_intact(&mut text, finished, *is_checked),
         Ending::Nothing => add_unreadable(&mut text, finished),
+        Ending::CannotEncrypt => add_cannot_encrypt(&mut text, finished),
         Ending::Limited(limit) => add_limited(&mut text, finished, limit),
         Ending::Written(written) => add_written(&mut text, finished, written),
     }
@@ -67,6 +68,14 @@ fn add_limited(text: &mut TextReport, finished: &Finished<'_>, limit: &Finding) 
     text.rows("note", finished.notes.iter().cloned());
     let next = "raise the limit and try again; if the limit was reached because of damage, `veritar cat --salvage` \
                 writes the members that can be read within it";
+    text.row("next", next);
+}
+
+fn add_cannot_encrypt(text: &mut TextReport, finished: &Finished<'_>) {
+    text.rows("error", finished.damage.iter().map(described));
+    text.rows("note", finished.notes.iter().cloned());
+    text.row("note", "veritar cannot decrypt the part of an age file that follows a damaged chunk");
+    let next = "`veritar extract --salvage` with the same passphrase or key writes the readable files, unencrypted";
     text.row("next", next);
 }
 
@@ -160,7 +169,7 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
     let quoted = |path: &Path| escaped_message(&shell_quoted(&path.to_string_lossy()));
     let (keys, layers, errors) = (&args.reading.keys, &written.outcome.layers, &written.outcome.findings);
     let mut secrets = String::new();
-    if layers.iter().any(|layer| layer.format == Format::OpenPgp.as_str()) {
+    if layers.iter().any(|layer| [Format::OpenPgp.as_str(), Format::Age.as_str()].contains(&layer.format)) {
         for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
             secrets.extend(paths.iter().map(|path| format!(" {option} {}", quoted(path))));
         }
