@@ -178,6 +178,7 @@ impl Costs {
             Wrapper::Gzip => "gz",
             Wrapper::Zstd => "zst",
             Wrapper::Xz => "xz",
+            Wrapper::Age => "age",
             Wrapper::Gpg(_) => "gpg",
         };
         let outside = format!("{inside}.{suffix}");

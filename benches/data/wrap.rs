@@ -12,6 +12,8 @@ use flate2::write::GzEncoder;
 
 /// The passphrase file, in the folder of the archives.
 pub(crate) const PASSPHRASE_FILE: &str = "passphrase";
+/// The file with the age identity, in the folder of the archives.
+pub(crate) const IDENTITY_FILE: &str = "identity";
 /// A home directory for gpg without settings of the user, in the folder of the archives.
 pub(crate) const GPG_HOME: &str = "gnupg";
 
@@ -36,6 +38,9 @@ pub(crate) enum Wrapper {
     Xz,
     /// OpenPGP with a passphrase.
     Gpg(Gpg),
+    /// age with an X25519 identity.
+    #[allow(dead_code, reason = "only one of the two benchmarks uses it")]
+    Age,
 }
 
 /// Options for gpg.
@@ -57,6 +62,7 @@ impl Wrapper {
             Self::Zstd => Some("zstd"),
             Self::Xz => Some("xz"),
             Self::Gpg(_) => Some("gpg"),
+            Self::Age => Some("age"),
         }
     }
 
@@ -74,6 +80,7 @@ impl Wrapper {
             Self::Gzip => program("gzip", &["-6", "-n", "-c"]),
             Self::Zstd => program("zstd", &["-q", "-c"]),
             Self::Xz => program("xz", &["-T2", "-2", "-c"]),
+            Self::Age => program("age", &["--encrypt", "--identity", IDENTITY_FILE]),
             Self::Gpg(gpg) => {
                 let mut command = program("gpg", UNATTENDED);
                 command.arg(format!("--s2k-count={}", gpg.octets));
@@ -118,15 +125,16 @@ pub(crate) fn is_installed(name: &str) -> bool {
     std::env::var_os("PATH").is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(name).is_file()))
 }
 
-/// Creates the folder, with the passphrase file, the home directory of gpg, and the rule set.
+/// Creates the folder, with the files of the secrets, the home directory of gpg, and the rule set.
 pub(crate) fn prepare(folder: &Path) -> Result<(), Box<dyn Error>> {
     std::fs::create_dir_all(folder.join(GPG_HOME))?;
     std::fs::write(folder.join(PASSPHRASE_FILE), "a passphrase that keeps nothing\n")?;
+    std::fs::write(folder.join(IDENTITY_FILE), include_bytes!("../../tests/it/parts/age/identity"))?;
     std::fs::write(folder.join(BY_PATH), BY_PATH_TEXT)?;
     #[cfg(unix)]
     {
         use std::os::unix::fs::PermissionsExt;
-        for (name, mode) in [(GPG_HOME, 0o700), (PASSPHRASE_FILE, 0o600)] {
+        for (name, mode) in [(GPG_HOME, 0o700), (PASSPHRASE_FILE, 0o600), (IDENTITY_FILE, 0o600)] {
             std::fs::set_permissions(folder.join(name), PermissionsExt::from_mode(mode))?;
         }
     }

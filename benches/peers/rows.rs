@@ -2,7 +2,7 @@
 
 use crate::run::Job;
 use crate::store::{Input, Store};
-use crate::wrap::{BY_PATH, PASSPHRASE_FILE, UNATTENDED};
+use crate::wrap::{BY_PATH, IDENTITY_FILE, PASSPHRASE_FILE, UNATTENDED};
 
 /// A row of the table.
 #[derive(Debug)]
@@ -66,6 +66,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("pgp-one", Input::OneLength, Work::Members, 1.6),
     row("pgp-partial", Input::PartialLengths, Work::Members, 1.6),
     row("pgp-go", Input::GoLengths, Work::Members, 1.5),
+    row("age", Input::Age, Work::Members, 1.0),
     row("ucp", Input::Ucp, Work::Judge, 1.5),
     // At most 10 % slower.
     row("backup", Input::Storage, Work::BackUp(Sealed::No), 0.91),
@@ -122,7 +123,7 @@ impl Row {
                 if self.work == Work::Extract {
                     job = job.into_folder(EXTRACTED).durable(EXTRACTED.to_owned());
                 }
-                if self.input.is_encrypted() { job.pipe(&decrypt(file)).pipe(&line) } else { job.pipe(&line) }
+                if self.input.is_encrypted() { job.pipe(&decrypt(self.input)).pipe(&line) } else { job.pipe(&line) }
             })
             .collect()
     }
@@ -132,7 +133,9 @@ impl Row {
 pub(crate) fn veritar<'a>(store: &'a Store, work: &[&str], input: Input) -> Job<'a> {
     let mut line = vec![env!("CARGO_BIN_EXE_veritar")];
     line.extend(work);
-    if input.is_encrypted() {
+    if input == Input::Age {
+        line.extend(["--secret-key", IDENTITY_FILE]);
+    } else if input.is_encrypted() {
         line.extend(["--passphrase-file", PASSPHRASE_FILE]);
     }
     line.push(input.file());
@@ -164,6 +167,9 @@ fn pack(store: &Store, sealed: Sealed) -> Job<'_> {
     }
 }
 
-fn decrypt(file: &'static str) -> Vec<&'static str> {
-    [&["gpg"], UNATTENDED, &["--decrypt", file]].concat()
+fn decrypt(input: Input) -> Vec<&'static str> {
+    match input {
+        Input::Age => vec!["age", "--decrypt", "--identity", IDENTITY_FILE, input.file()],
+        _ => [&["gpg"], UNATTENDED, &["--decrypt", input.file()]].concat(),
+    }
 }

@@ -70,6 +70,8 @@ pub(crate) enum Input {
     PartialLengths,
     /// The same in partial lengths of 1 and 16,384 octets, as Go wrote them until 2020.
     GoLengths,
+    /// Encrypted by age for an X25519 identity.
+    Age,
     /// A UCP backup, encrypted by gpg with its default options.
     Ucp,
     /// A folder with registry storage; the blobs are the members of `large.tar`.
@@ -88,6 +90,7 @@ impl Input {
             Self::OneLength => "large-one.tar.gpg",
             Self::PartialLengths => "large-partial.tar.gpg",
             Self::GoLengths => "large-go.tar.gpg",
+            Self::Age => "large.tar.age",
             Self::Ucp => "ucp.tar.gpg",
             Self::Storage => "storage",
         }
@@ -101,6 +104,7 @@ impl Input {
             Self::Gzip => Some(Wrapper::Gzip),
             Self::Zstd => Some(Wrapper::Zstd),
             Self::Xz => Some(Wrapper::Xz),
+            Self::Age => Some(Wrapper::Age),
             Self::Gpg | Self::Ucp => gpg(true, false),
             Self::OneLength => gpg(false, false),
             Self::PartialLengths => gpg(false, true),
@@ -113,7 +117,7 @@ impl Input {
     }
 
     pub(crate) fn is_encrypted(self) -> bool {
-        self.program() == Some("gpg")
+        matches!(self.program(), Some("gpg" | "age"))
     }
 
     /// The program required to generate the input.

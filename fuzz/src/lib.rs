@@ -1,6 +1,7 @@
 //! Properties of veritar that must hold for any input. Each fuzz target has one function, which takes the input and
 //! panics if the property does not hold. Random numbers are derived from the input, so that crashes can be reproduced.
 
+mod age;
 mod bbolt;
 mod compressed;
 mod cpio;
@@ -17,6 +18,7 @@ mod salvage;
 mod tarball;
 mod verify;
 
+pub use age::age;
 pub use bbolt::probe_bbolt;
 pub use compressed::wrappers;
 pub use cpio::cpio_frames;

@@ -83,6 +83,11 @@ fn openpgp() {
 }
 
 #[test]
+fn age() {
+    run_on_files(&["tests/it/parts/age"], &[".age"], veritar_fuzz::age);
+}
+
+#[test]
 fn armor() {
     run_on_files(CORPUS, &[".gpg", ".pgp", ".asc"], veritar_fuzz::armor);
 }

@@ -13,10 +13,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use sha2::Digest as _;
-use veritar_verify::{Archive, Outcome, Verdict, verify_inside};
+use veritar_core::{KnownSecrets, Secret};
+use veritar_verify::{Archive, Outcome, Verdict, verify, verify_inside};
 
 use crate::support::launch::veritar;
-use crate::support::{by_tier, corpus, is_nightly, options, program, root, secrets, verify_file, verify_source, whole};
+use crate::support::{by_tier, corpus, is_nightly, options, program, root, secrets, verify_source, whole};
 use veritar_testkit::damage::{self, Damaged, Marks};
 use veritar_testkit::openpgp::{Chunks, Message};
 use veritar_testkit::products::{mke, pack};
@@ -24,11 +25,14 @@ use veritar_testkit::{gzip, passphrase};
 
 const TEST: &str = "damage_matrix";
 
+/// The identity that opens the backup which age has encrypted.
+pub(super) const IDENTITY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/parts/age/identity");
+
 /// A compression or encryption format, and the program for it.
 struct Wrapper {
     column: &'static str,
     suffix: &'static str,
-    /// `None` for OpenPGP: neither tar nor Python can decrypt it, so that they get the output of gpg.
+    /// `None` for encryption: neither tar nor Python can decrypt, so that they get the output of gpg or age.
     write: Option<&'static [&'static str]>,
     read: &'static [&'static str],
     /// Whether Python 3.11's tarfile can read it.
@@ -41,8 +45,8 @@ const fn marks(magic: usize, field: usize, check_from_end: usize) -> Marks {
 }
 
 /// The damaged header fields are: gzip's time, zstd's frame descriptor, xz's stream flags, bzip2's block size, lzip's
-/// dictionary size, compress's flags, and OpenPGP's salt. The damaged checksum is that at the end of the file; compress
-/// has none, so that its last codes are damaged.
+/// dictionary size, compress's flags, OpenPGP's salt, and age's ephemeral key. The damaged checksum is that at the end
+/// of the file; compress has none, so that its last codes are damaged.
 const WRAPPERS: &[Wrapper] = &[
     Wrapper {
         column: "gzip",
@@ -115,6 +119,14 @@ const WRAPPERS: &[Wrapper] = &[
         read: &["gpg", "--decrypt"],
         python: true,
         marks: marks(0, 6, 10),
+    },
+    Wrapper {
+        column: "age",
+        suffix: "age",
+        write: None,
+        read: &["age", "--decrypt", "--identity", IDENTITY_FILE],
+        python: true,
+        marks: marks(1, 40, 10),
     },
 ];
 
@@ -294,6 +306,7 @@ fn wrap(tar: &[u8]) -> Vec<(&'static Wrapper, Vec<u8>)> {
             (Some(write), _) => run(Command::new(write[0]).args(&write[1..]), Some(tar)).1,
             // gpg writes different bytes each time; the corpus has a message that it wrote.
             (None, "OpenPGP, gpg") => std::fs::read(corpus().join("kept/ucp-mke-3.4.5.tar.gpg")).unwrap(),
+            (None, "age") => std::fs::read(root().join("tests/it/parts/age/ucp-mke-3.4.5.tar.age")).unwrap(),
             (None, "OpenPGP, Go") => message(tar),
             (None, _) => message(&gzip(tar)),
         };
@@ -309,6 +322,15 @@ pub(super) fn damaged_archives() -> Vec<(Damaged, bool)> {
     let wrappers = wrap(&pack(&members)).into_iter();
     let wrapped = wrappers.flat_map(|(wrapper, bytes)| damage::wrapped(wrapper.column, &bytes, wrapper.marks));
     plain.map(|damaged| (damaged, false)).chain(wrapped.map(|damaged| (damaged, true))).collect()
+}
+
+/// The secrets that open all archives of the matrix.
+pub(super) fn all_secrets() -> KnownSecrets {
+    KnownSecrets { secret_keys: vec![Secret::new(std::fs::read(IDENTITY_FILE).unwrap())], ..secrets() }
+}
+
+fn verify_with_all_secrets(path: &Path) -> Outcome {
+    verify(Archive::at(path), &options(1), &mut all_secrets()).unwrap()
 }
 
 fn codes(outcome: &Outcome) -> BTreeSet<&'static str> {
@@ -340,7 +362,7 @@ fn python(paths: &[PathBuf]) -> Vec<bool> {
 
 /// Checks an archive with veritar, and at night with all programs except Python.
 fn check(case: &Case, home: &GpgHome, tar: &[u8], good: &Outcome) -> Cell {
-    let outcome = verify_file(&case.path, 1);
+    let outcome = verify_with_all_secrets(&case.path);
     if !is_nightly() {
         return Cell {
             section: case.section,
@@ -412,7 +434,7 @@ fn cells(folder: &Path) -> Vec<Cell> {
     for (wrapper, bytes) in wrap(&tar) {
         let path = folder.join(format!("good.tar.{}", wrapper.suffix));
         std::fs::write(&path, &bytes).unwrap();
-        goods.insert(wrapper.column, verify_file(&path, 1));
+        goods.insert(wrapper.column, verify_with_all_secrets(&path));
         // This also starts gpg's agent, before several threads would.
         assert!(!unwrap(wrapper, &home, &path).0, "{} cannot read the undamaged backup", wrapper.read[0]);
         let damages = damage::wrapped(wrapper.column, &bytes, wrapper.marks).into_iter().enumerate();
@@ -460,7 +482,7 @@ fn is_listed(damaged: &Damaged) -> bool {
         || EXIT_CODES.iter().any(|entry| (entry.0, entry.1) == (row, column))
 }
 
-/// The file for Python: for OpenPGP, the output of gpg.
+/// The file for Python: for an encrypted archive, the output of gpg or age.
 fn python_path(case: &Case) -> PathBuf {
     match case.wrapper {
         Some(wrapper) if wrapper.write.is_none() => case.path.with_extension("out"),
@@ -479,7 +501,8 @@ fn version(name: &'static str) -> Option<String> {
     Some(text.lines().find(|line| !line.trim().is_empty())?.trim().trim_matches('*').trim().to_owned())
 }
 
-const PROGRAMS: &[&str] = &["tar", "bsdtar", "python3", "gpg", "gzip", "zstd", "xz", "bzip2", "lzip", "compress"];
+const PROGRAMS: &[&str] =
+    &["tar", "bsdtar", "python3", "gpg", "gzip", "zstd", "xz", "bzip2", "lzip", "compress", "age"];
 
 fn versions() -> String {
     PROGRAMS.iter().filter_map(|name| Some(format!("- `{name}`: {}\n", version(name)?))).collect()
@@ -572,7 +595,7 @@ Instead of `V` or `n`, two signs mark damage that veritar does not report:
 | `=` | all members are unchanged |
 | `?` | a member has changed, and nothing in the archive shows it; only a digest recorded earlier can |
 
-tar, bsdtar and tarfile decompress files themselves. OpenPGP messages are decrypted by `gpg --decrypt` first.
+tar, bsdtar and tarfile decompress files themselves. OpenPGP messages are decrypted by `gpg --decrypt` first, and age files by `age --decrypt`.
 ";
 
 fn page(cells: &[Cell], silent: &[Unreported]) -> String {

@@ -11,7 +11,8 @@ use veritar_verify::FoundArchives;
 use crate::rule::builtin::sets::{GOOD, custom_dump};
 use crate::support::members::add;
 use crate::support::random::Random;
-use crate::support::{by_tier, options, scratch, secrets, whole};
+use crate::support::{by_tier, options, root, scratch, whole};
+use crate::verify::matrix::all_secrets as secrets;
 use veritar_testkit::products::{Member, containers, databases, pack};
 use veritar_testkit::{bbolt, compressed, encrypt, gzip};
 
@@ -51,6 +52,7 @@ fn files() -> Vec<(String, Vec<u8>)> {
     files.extend(
         ["zst", "xz", "bz2"].map(|suffix| (format!("kept.tar.{suffix}"), compressed::kept(&format!(".tar.{suffix}")))),
     );
+    files.push(("kept.tar.age".to_owned(), std::fs::read(root().join("tests/it/parts/age/site.tar.age")).unwrap()));
     files
 }
 

@@ -10,7 +10,7 @@ use super::site::{NONE, Site};
 use super::tree::{Tree, now};
 use crate::support::digest::sha256;
 use crate::support::openpgp::Gpg;
-use crate::support::{by_tier, options, passphrase, secrets, whole};
+use crate::support::{by_tier, options, passphrase, whole};
 use crate::verify::matrix;
 
 /// Whether a verification fails that looks neither at the content of members nor at the rules of a product.
@@ -21,7 +21,8 @@ fn fails_on_layers_or_container(archive: &[u8]) -> bool {
         judged_content: PathFilter::new(&[], &["**".to_owned()]).unwrap(),
         ..options(1)
     };
-    let outcome = verify(Archive::from_source("archive", whole(archive)), &options, &mut secrets()).unwrap();
+    let outcome =
+        verify(Archive::from_source("archive", whole(archive)), &options, &mut matrix::all_secrets()).unwrap();
     outcome.verdict != Verdict::Pass
 }
 
@@ -42,8 +43,8 @@ fn no_target_appears_for_the_damage_matrix() {
         site.write("archive", &damaged.bytes);
         let target = ["place/new", "place/existing"][index % 2];
         let threads = [1, 4, 4][index % 3];
-        let run =
-            site.extract(&format!("archive --to {target} --threads {threads} --passphrase-file {}", passphrase()));
+        let secrets = format!("--passphrase-file {} --secret-key {}", passphrase(), matrix::IDENTITY_FILE);
+        let run = site.extract(&format!("archive --to {target} --threads {threads} {secrets}"));
 
         if run.code == Some(0) {
             assert!(!fails_on_layers_or_container(&damaged.bytes), "{case}: {}", run.text);
