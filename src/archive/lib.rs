@@ -1,11 +1,11 @@
-//! Parses, walks and writes tar and cpio archives.
+//! Parses, walks and writes tar and cpio archives, and reads zip archives.
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
 //! - The module [`tar`] parses tar without any input or output, and writes headers. It is part of the released library.
-//! - [`walk_tar`] and [`walk_cpio`] read an archive from a source, pass each member to a [`Sink`], and return a
-//!   [`WalkSummary`]. Every command reads archives through these loops, and [`walk_tar`] is the hot path of the
-//!   program.
+//! - [`walk_tar`], [`walk_cpio`] and [`walk_zip`] read an archive from a source, pass each member to a [`Sink`], and
+//!   return a [`WalkSummary`]. Every command reads archives through these loops, and [`walk_tar`] is the hot path of
+//!   the program.
 //! - [`classify`] determines what a file or member contains, and [`treatment()`] decides whether to check, reject or
 //!   skip it.
 //! - A backup that is not an archive, such as an SQL dump, is a [`SingleFile`]. [`walk_file`] presents it as an archive
@@ -64,6 +64,7 @@ mod pack;
 pub mod tar;
 mod unpack;
 mod walk;
+mod zip;
 
 pub use cpio::CpioVariant;
 pub use detect::{
@@ -80,8 +81,8 @@ pub use unpack::{
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, Segment, Sink, SkipAllSink, Volume, VolumeLog, WalkOptions, WalkSummary,
-    WorkerPool, detect_non_tar, is_cpio, is_tar, join_volumes, no_members_finding, walk_cpio, walk_file,
-    walk_open_ended_tar, walk_salvaged_tar, walk_tar,
+    WorkerPool, detect_non_tar, has_zip_directory, is_cpio, is_tar, join_volumes, no_members_finding, walk_cpio,
+    walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 
 // Only the tests, benchmarks and fuzz targets use these.

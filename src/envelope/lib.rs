@@ -89,6 +89,7 @@ mod trust;
 mod untrusted;
 mod xz;
 mod zip;
+mod zip_member;
 mod zstd;
 mod zstd_encoder;
 
@@ -114,6 +115,9 @@ pub use sniff::{is_bbolt, sniff};
 pub use stack::{LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers};
 pub use trust::TrustPolicy;
 pub use untrusted::{discard_untrusted, is_complete};
+pub use zip_member::{
+    DecodedZipMember, InflatedZipMember, ZIP_DESCRIPTOR, ZipDecoder, ZipFault, ZipInflater, ZipMethod, skip_zip_member,
+};
 pub use zstd_encoder::{ZstdEncoder, zstd_levels};
 
 // Only the tests, benchmarks and fuzz targets use these.

@@ -1,7 +1,8 @@
 //! Opens the zip files in which k3s and RKE2 compress snapshots of etcd. Such a file has one deflated member, followed
 //! by the *central directory* that lists it.
 //!
-//! The format is described in PKWARE's APPNOTE.TXT. Zip archives with other content are not opened.
+//! The format is described in PKWARE's APPNOTE.TXT. Any other zip archive is not a layer. It is read as an archive
+//! with members, whose data `zip_member.rs` decodes.
 
 use std::io;
 

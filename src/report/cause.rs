@@ -14,7 +14,7 @@ const MANGLED_AREA: &str = "mangled";
 const SOURCE_AREA: &str = "source";
 
 /// The areas of the findings about damage to a layer or a container.
-const DAMAGE_AREAS: [&str; 7] = ["compressed", "cpio", "gzip", MANGLED_AREA, "openpgp", "tar", "volume"];
+const DAMAGE_AREAS: [&str; 8] = ["compressed", "cpio", "gzip", MANGLED_AREA, "openpgp", "tar", "volume", "zip"];
 
 /// Returns the damage that best explains why the archive fails, or `None` if its layers and container are intact.
 pub(crate) fn first_damage(outcome: &Outcome) -> Option<&Finding> {

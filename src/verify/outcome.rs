@@ -158,7 +158,8 @@ pub struct MemberCounts {
 impl MemberCounts {
     pub(crate) fn count(&mut self, entry: &Entry<'_>) {
         self.entries += 1;
-        self.content_bytes = self.content_bytes.saturating_add(entry.size);
+        self.content_bytes =
+            self.content_bytes.saturating_add(veritar_core::known_size(entry.size).unwrap_or_default());
         let kind = match entry.kind {
             EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => &mut self.files,
             EntryKind::Directory => &mut self.directories,

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
     ContentKind, ContentOrigin, FileName, HEAD_BYTES, MemberAction, Segment, Sink, Treatment, VolumeLog, WalkOptions,
-    classify, detect_non_tar, is_cpio, no_members_finding, treatment, walk_cpio, walk_file, walk_open_ended_tar,
-    walk_salvaged_tar, walk_tar,
+    classify, detect_non_tar, has_zip_directory, is_cpio, no_members_finding, treatment, walk_cpio, walk_file,
+    walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
@@ -30,6 +30,10 @@ use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
+
+/// The message for an attempt to salvage a zip archive.
+pub(crate) const ZIP_NOT_SALVAGED: &str =
+    "veritar cannot salvage the members of a zip file; try `zip -FF FILE --out NEW.zip`, and verify the new file";
 
 /// Reads `archive` and passes its members to `sink`.
 ///
@@ -92,8 +96,9 @@ pub struct ArchiveReader {
     records: Vec<Record>,
     limits: Limits,
     salvage: bool,
+    threads: usize,
     progress: Arc<Progress>,
-    /// The kind of the content inside the layers: a tar, a cpio archive or a single file.
+    /// The kind of the content inside the layers: a tar, cpio or zip archive, or a single file.
     kind: ContentKind,
     /// Whether the file name shows that the backup program duplicity wrote the archive.
     is_by_duplicity: bool,
@@ -211,6 +216,7 @@ impl ArchiveReader {
             records,
             limits,
             salvage: options.salvage,
+            threads: options.threads,
             progress,
             kind: ContentKind::Tar,
             is_by_duplicity: false,
@@ -226,9 +232,20 @@ impl ArchiveReader {
         let layer = &mut *stack.layer;
         let kind = classify(name, layer.peek(HEAD_BYTES)?, ContentOrigin::Named);
 
+        // A zip archive is defined by its end. Its start may be damaged, or may be a program that extracts it.
+        let is_unrecognised = !matches!(kind, ContentKind::File(_) | ContentKind::Cpio | ContentKind::Tar);
+        let is_zip = kind == ContentKind::Zip || (is_unrecognised && name.is_zip() && has_zip_directory(layer)?);
+        if is_zip && self.salvage {
+            let location = Location::at(stack.depth, 0);
+            self.outcome.findings.push(Finding::new(&code::WRAPPER_UNSUPPORTED, location, ZIP_NOT_SALVAGED));
+            self.outcome.layers = stack.layer.close()?;
+            return Ok(());
+        }
+
         // Damage can move or hide the first header, so unrecognised content is also tested for cpio and tar.
         self.kind = match kind {
             ContentKind::File(_) | ContentKind::Cpio => kind,
+            _ if is_zip => ContentKind::Zip,
             _ if is_cpio(layer, self.salvage)? => ContentKind::Cpio,
             _ => match detect_non_tar(layer)? {
                 None => ContentKind::Tar,
@@ -354,6 +371,7 @@ impl ArchiveReader {
         let summary = match self.kind {
             ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
             ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
+            ContentKind::Zip => walk_zip(&mut stack.layer, options, self.threads, &mut collector),
             _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
             // The backup program duplicity writes no regular end marker, so its tars look truncated. The missing marker
             // is only tolerated inside a layer, because a real truncation would also damage that layer.

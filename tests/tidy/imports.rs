@@ -8,7 +8,7 @@ use super::{SourceFile, source_files};
 /// Modules that are not listed come after all of them.
 const LAYERS: &[(&str, &str, &[&str])] = &[
     ("io/", "crate::", &["tls", "source", "path"]),
-    ("archive/", "crate::", &["tar", "cpio", "detect", "pack", "unpack", "walk"]),
+    ("archive/", "crate::", &["tar", "cpio", "zip", "detect", "pack", "unpack", "walk"]),
     ("rule/", "crate::", &["extraction"]),
     ("verify/", "crate::", &["document", "digest", "compare", "records", "search", "parity", "error"]),
     ("cli/", "crate::cli::", &["terminal", "args", "read", "reports", "commands"]),

@@ -11,6 +11,7 @@ use super::treatment::ContentOrigin;
 use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
 use crate::cpio::CpioVariant;
 use crate::tar::{BLOCK_BYTES, RawHeader, has_ustar_magic};
+use crate::zip::is_zip_start;
 
 /// The number of bytes that [`classify`] needs. It may get fewer only if the content is shorter.
 pub const HEAD_BYTES: usize = SQL_HEAD_BYTES;
@@ -48,6 +49,8 @@ pub enum ContentKind {
     Tar,
     /// A cpio archive, which may be damaged.
     Cpio,
+    /// A zip archive, which may be damaged. Documents and packages in this format are not included.
+    Zip,
     /// A database, or a dump that a known program wrote.
     File(SingleFile),
     /// SQL that a person or an unknown program wrote. Nothing marks its end.
@@ -96,6 +99,7 @@ pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Conte
     detect_layer(name, head)
         .or_else(|| SingleFile::of_magic(head).map(ContentKind::File))
         .or_else(|| detect_archive(head, required_header))
+        .or_else(|| detect_zip(name, head, origin, has_plain_name))
         .or_else(|| detect_sql(name, head, origin))
         .unwrap_or_else(|| classify_unrecognised(name, head, origin, has_plain_name))
 }
@@ -157,6 +161,20 @@ fn detect_archive(head: &[u8], required: RequiredHeader) -> Option<ContentKind> 
     // Text can contain the magic by chance, but only a header also contains zeros.
     let is_damaged_tar = allows_damage && has_ustar_magic(head) && head.iter().take(BLOCK_BYTES).any(|byte| *byte == 0);
     is_damaged_tar.then_some(ContentKind::Tar)
+}
+
+/// Recognises a zip archive that may be a backup. Countless formats of documents and packages are zip files too, so
+/// the name decides, unless the user has named the file.
+fn detect_zip(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_name: bool) -> Option<ContentKind> {
+    if !is_zip_start(head) {
+        return None;
+    }
+    let may_be_backup = match origin {
+        ContentOrigin::Named => true,
+        ContentOrigin::Found => name.promise() != ExpectedContent::Document && !name.is_unrelated(),
+        ContentOrigin::Member => !has_plain_name,
+    };
+    (may_be_backup || name.is_zip()).then_some(ContentKind::Zip)
 }
 
 /// Whether `head` starts with enough digits for an intact header of a text variant of cpio.

@@ -104,6 +104,12 @@ impl<'a> FileName<'a> {
         split_suffix(without_rotation(self.name)).is_some_and(|(_, suffix)| is_wrapped(suffix))
     }
 
+    /// Whether the name is that of a zip archive, with or without layers: `site.zip`, `site.zip.gpg`.
+    pub fn is_zip(self) -> bool {
+        let suffixes = self.name.get(without_layer_suffixes(self.name).len()..).unwrap_or_default();
+        suffixes.split(|byte| *byte == b'.').any(|suffix| is_one_of(suffix, &["zip"]))
+    }
+
     /// Whether this is the name of a volume or signature file of duplicity. These are tar archives with conventions of
     /// their own.
     pub fn is_duplicity_archive(self) -> bool {

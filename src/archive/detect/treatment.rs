@@ -41,7 +41,9 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOri
 
     // Each row gives the treatment for a named file, for a file that a search found, and for a member.
     let (named, found, member) = match (kind, promise) {
-        (Kind::Layer | Kind::PossibleLayer | Kind::Tar | Kind::Cpio | Kind::File(_), _) => (Check, Check, Check),
+        (Kind::Layer | Kind::PossibleLayer | Kind::Tar | Kind::Cpio | Kind::Zip | Kind::File(_), _) => {
+            (Check, Check, Check)
+        }
 
         // Other SQL in UTF-16 may be intact, because the tools of SQL Server write it.
         (Kind::RecodedDump, _) => (Fail, Fail, Fail),

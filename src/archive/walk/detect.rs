@@ -124,6 +124,8 @@ pub fn no_members_finding(summary: &WalkSummary, depth: Depth, is_clean: bool) -
     Some(if is_all_zeros {
         let cause = all_zeros(bytes);
         Finding::new(cause.code, location, cause.message)
+    } else if summary.format == Format::Zip {
+        Finding::new(&code::TAR_NO_MEMBERS, location, "the zip file has no members")
     } else {
         Finding::new(&code::TAR_NO_MEMBERS, location, "end-of-archive marker without any member before it")
     })

@@ -1,5 +1,5 @@
-//! Reads the members of a tar or cpio stream and passes them to a [`Sink`]. There is one loop for each format, and all
-//! commands share it.
+//! Reads the members of a tar, cpio or zip archive and passes them to a [`Sink`]. There is one loop for each format,
+//! and all commands share it.
 //!
 //! A sink sees the same events in the same order, regardless of how the input is split into chunks and of the number of
 //! threads.
@@ -14,6 +14,7 @@ mod sink;
 mod tar_walk;
 mod volumes;
 mod workers;
+mod zip_walk;
 
 pub use cpio_walk::{COMPRESSED_SEGMENT, walk_cpio};
 pub use detect::{detect_non_tar, is_cpio, is_tar, no_members_finding};
@@ -22,3 +23,4 @@ pub use sink::{MemberAction, Segment, Sink, SkipAllSink};
 pub use tar_walk::{WalkOptions, WalkSummary, walk_open_ended_tar, walk_salvaged_tar, walk_tar};
 pub use volumes::{Volume, VolumeLog, join_volumes};
 pub use workers::WorkerPool;
+pub use zip_walk::{has_zip_directory, walk_zip};

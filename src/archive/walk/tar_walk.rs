@@ -43,7 +43,7 @@ pub struct WalkSummary {
     pub is_complete: bool,
     /// Whether the sink ended the walk early.
     pub is_stopped: bool,
-    /// `Tar`, `Cpio`, or `File` for a single file that is read like an archive with one member.
+    /// `Tar`, `Cpio`, `Zip`, or `File` for a single file that is read like an archive with one member.
     pub format: Format,
 }
 

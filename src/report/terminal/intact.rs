@@ -153,6 +153,7 @@ fn layer_check(layer: &Layer, outcome: &Outcome) -> Option<String> {
         ("openpgp", Some(Integrity::Verified)) => Some("OpenPGP integrity".to_owned()),
         (format, Some(Integrity::Verified)) => Some(format!("{format} checksum")),
         (format @ ("tar" | "cpio"), None) => Some(counted(outcome.inventory.entries, &format!("{format} member"))),
+        ("zip", None) => Some(format!("checksums of {}", counted(outcome.inventory.entries, "zip member"))),
         ("folder", None) => Some(format!("{} in the directory", counted(outcome.inventory.files, "file"))),
         _ => None,
     }

@@ -32,7 +32,7 @@ const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 /// An *area* is the part of a finding code before the slash. Findings in these areas mean damage, even if a rule
 /// reports them. Any other finding of a rule only means that the inner archive lacks a file, which may be stored in the
 /// outer archive instead.
-const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar"];
+const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar", "zip"];
 
 /// Warnings that data may have been lost. Other warnings about an inner archive are advice, and are not passed on.
 const LOSS_WARNINGS: &[&code::Code] = &[&code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::TAR_LONG_PADDING];
@@ -45,7 +45,7 @@ pub(super) struct InnerOptions {
     may_open: bool,
     /// Whether the user asked for no rules at all.
     has_no_rules: bool,
-    /// The options for a tar or cpio archive. Most archives have none inside, so they are built on demand.
+    /// The options for an archive with members. Most archives have none inside, so they are built on demand.
     with_rules: OnceLock<VerifyOptions>,
 }
 
@@ -82,7 +82,7 @@ impl InnerOptions {
         Self { base, may_open, has_no_rules, with_rules: OnceLock::new() }
     }
 
-    /// Returns the options for an inner tar or cpio archive. They use the built-in rule sets, because any rule sets
+    /// Returns the options for an inner archive with members. They use the built-in rule sets, because any rule sets
     /// that the user named describe the outer archive.
     fn for_container(&self) -> &VerifyOptions {
         self.with_rules.get_or_init(|| {
@@ -134,7 +134,7 @@ impl InnerArchive {
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, ContentOrigin::Member);
-        if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_)) {
+        if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::File(_)) {
             reader.set_content_kind(name, kind);
             return self.verify_container(reader, kind, secrets);
         }

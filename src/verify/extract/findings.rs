@@ -16,7 +16,7 @@ const IRRELEVANT_AREAS: [&str; 3] = ["entry", "rule", "rules"];
 
 /// An inconclusive finding in these areas only says that a member was not read, for example because it is encrypted.
 /// Other inconclusive findings, such as a dump without an end marker, can mean that data is missing.
-const UNREAD_AREAS: [&str; 5] = ["content", "limit", "openpgp", "source", "wrapper"];
+const UNREAD_AREAS: [&str; 6] = ["content", "limit", "openpgp", "source", "wrapper", "zip"];
 
 /// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
 pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {

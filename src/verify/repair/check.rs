@@ -60,6 +60,10 @@ impl ArchiveCheck {
         self.outcome.summary.is_some_and(|summary| summary.format == Format::File)
     }
 
+    pub(super) fn is_zip(&self) -> bool {
+        self.outcome.summary.is_some_and(|summary| summary.format == Format::Zip)
+    }
+
     /// Whether the digest of the archive differs from a recorded one.
     pub(super) fn has_other_digest(&self) -> bool {
         self.damage.iter().any(|finding| finding.code == &code::SOURCE_DIGEST)

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::archive::Archive;
 use crate::options::ReadOptions;
-use crate::reader::ArchiveReader;
+use crate::reader::{ArchiveReader, ZIP_NOT_SALVAGED};
 use crate::salvaging::salvage_context;
 
 /// The number of bytes at the start of a file that are enough to detect its format.
@@ -29,6 +29,9 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 impl<F: NewFile> RepairJob<'_, F> {
     /// Salvages the archive, unless it turns out to be intact or to have no readable content.
     pub(super) fn salvage(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
+        if check.is_zip() {
+            return self.leave_zip(check);
+        }
         let is_every_byte_valid = check.is_readable() && check.unexplained_bytes().next().is_none();
         let seems_intact = check.is_verified() && is_every_byte_valid;
         // An archive that seems intact usually needs no salvaging. The exception is a listing from the user, because
@@ -84,6 +87,16 @@ impl<F: NewFile> RepairJob<'_, F> {
             self.damage.extend(check.unexplained_bytes().cloned());
         }
         self.write_new_archive(archive, assessment, &options)
+    }
+
+    /// Returns the result for a zip archive, whose members cannot be salvaged.
+    fn leave_zip(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
+        if check.is_readable() && !self.has_changed {
+            self.add_content_errors()?;
+            return Ok(Repaired::Intact { is_checked: true });
+        }
+        self.notes.push(ZIP_NOT_SALVAGED.to_owned());
+        Ok(Repaired::Nothing)
     }
 
     /// Adds the errors that only the checks of dumps and databases find. Returns whether there are any.

@@ -221,11 +221,13 @@ impl Restorer<'_, '_> {
                 self.skip("loading the etcd or bbolt database", place);
                 Ok(())
             }
-            ContentKind::Tar | ContentKind::Cpio if place.depth > self.context.options.read.limits.nested_archives => {
+            ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip
+                if place.depth > self.context.options.read.limits.nested_archives =>
+            {
                 self.skip("any databases in the deeply nested archive", place);
                 Ok(())
             }
-            ContentKind::Tar | ContentKind::Cpio => {
+            ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip => {
                 self.restore_databases_in(source, place, Wanted::DatabasesAndArchives)
             }
             // Extracting such a member does not show that it can be restored.

@@ -93,9 +93,11 @@ impl<'a> Survey<'a> {
     fn classify(&self, path: &[u8]) -> Option<Candidate> {
         match classify(FileName::new(path), &self.head, ContentOrigin::Member) {
             ContentKind::File(_) => Some(Candidate::Database),
-            ContentKind::Layer | ContentKind::PossibleLayer | ContentKind::Tar | ContentKind::Cpio => {
-                Some(Candidate::Wrapped)
-            }
+            ContentKind::Layer
+            | ContentKind::PossibleLayer
+            | ContentKind::Tar
+            | ContentKind::Cpio
+            | ContentKind::Zip => Some(Candidate::Wrapped),
             ContentKind::Script => None,
             _ if is_named_like_dump(path) => Some(Candidate::Database),
             _ => {

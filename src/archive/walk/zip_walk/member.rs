@@ -1,0 +1,175 @@
+//! Reads one member, and checks it against its checksum and sizes.
+
+use std::io;
+
+use veritar_core::code::{self, Code};
+use veritar_core::{Finding, Location, to_u64};
+use veritar_envelope::{DecodedZipMember, ZipFault, ZipMethod, skip_zip_member};
+
+use super::delivery::Delivery;
+use super::{Halt, Part, ZipWalk};
+use crate::walk::sink::Segment;
+use crate::zip::{Descriptor, LocalHeader, Metadata, ReadMember, Record, Sums};
+
+/// A finding about the current member, without its location.
+type Problem = (&'static Code, String);
+
+/// The result of reading the data of a member.
+struct Data {
+    decoded: DecodedZipMember,
+    /// The number of bytes that were consumed.
+    compressed_bytes: u64,
+    /// Whether the end of the data was reached, so that the walk can continue after it.
+    is_at_end: bool,
+}
+
+impl ZipWalk<'_> {
+    pub(super) fn read_member(&mut self) -> Result<(), Halt> {
+        let offset = self.layer.position();
+        let header = self.read_record(Record::LocalHeader, LocalHeader::parse)?;
+        self.hold(header.common.held_bytes())?;
+        let header_segment = Segment { offset, bytes: self.layer.position() - offset, kind: "member header" };
+        self.counts.header_bytes += header_segment.bytes;
+        self.counts.members += 1;
+
+        let central = self.directory.and_then(|directory| directory.at(offset));
+        // The sizes and the type are only taken from an entry that agrees with the local header.
+        let is_contradicted = central.zip(header.sums).is_some_and(|(central, sums)| central.sums != sums);
+        let central = central.filter(|_| !is_contradicted);
+        let announced = header.sums.or(central.map(|central| central.sums));
+        let metadata = Metadata::new(&header.common, central);
+        let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
+
+        let data = self.read_data(&header, announced, &mut delivery)?;
+        let descriptor = match header.sums {
+            None if data.is_at_end => self.peek_descriptor(&header, &data)?,
+            _ => None,
+        };
+        let stated = header.sums.or(descriptor.map(|descriptor| descriptor.sums));
+        let is_unsupported = matches!(data.decoded.fault, Some(ZipFault::Unsupported(_)));
+        delivery
+            .begin(if is_unsupported { stated.map(|sums| sums.bytes) } else { Some(data.decoded.bytes) }, self.sink);
+        if delivery.is_stopped() {
+            return Err(Halt::Stopped);
+        }
+        self.account(Part::Payload);
+        self.layer.skip(descriptor.map_or(0, |descriptor| to_u64(descriptor.bytes)))?;
+        self.account(Part::Descriptor);
+
+        let problem = content_problem(&data, stated, announced).or_else(|| name_problem(&metadata.path));
+        let is_intact = problem.is_none() && !is_contradicted;
+        if let Some((code, message)) = problem {
+            let location = Location::at(self.options.depth, offset).of_entry(&metadata.path);
+            self.sink.finding(&Finding::new(code, location, message));
+        }
+        self.is_complete &= is_intact;
+        if self.sink.end(is_intact).is_break() {
+            return Err(Halt::Stopped);
+        }
+
+        let (Some(sums), true) = (stated, data.is_at_end) else { return Err(Halt::Lost) };
+        self.members.push(ReadMember { range: offset..self.layer.position(), common: header.common, sums });
+        Ok(())
+    }
+
+    fn read_data(
+        &mut self,
+        header: &LocalHeader,
+        announced: Option<Sums>,
+        delivery: &mut Delivery<'_>,
+    ) -> io::Result<Data> {
+        let start = self.layer.position();
+        let length = announced.map(|sums| sums.compressed_bytes);
+        let method = match supported_method(header) {
+            Ok(method) => method,
+            Err(reason) => {
+                let is_at_end = skip_zip_member(&mut **self.layer, length)?;
+                let fault = if is_at_end { ZipFault::Unsupported(reason) } else { ZipFault::Truncated };
+                let decoded = DecodedZipMember { crc: 0, bytes: 0, fault: Some(fault) };
+                return Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end });
+            }
+        };
+
+        let inflated = match &mut self.ahead {
+            Some(ahead) => ahead.take(start, self.layer.peek(1)?),
+            None => None,
+        };
+        let sink = &mut *self.sink;
+        let mut decoded =
+            self.decoder.decode(self.layer, method, length, inflated, &mut |bytes| delivery.receive(bytes, sink))?;
+
+        let is_at_end = match (&decoded.fault, length) {
+            (None, _) => true,
+            (Some(ZipFault::Truncated | ZipFault::Limit(_)), _) | (Some(_), None) => false,
+            (Some(_), _) if delivery.is_stopped() => false,
+            // The size of the damaged data is known, so the later members can still be read.
+            (Some(_), Some(length)) => {
+                let left = length.saturating_sub(self.layer.position() - start);
+                let is_skipped = self.layer.skip(left)? == left;
+                if !is_skipped {
+                    decoded.fault = Some(ZipFault::Truncated);
+                }
+                is_skipped
+            }
+        };
+        Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end })
+    }
+
+    fn peek_descriptor(&mut self, header: &LocalHeader, data: &Data) -> io::Result<Option<Descriptor>> {
+        let is_large = data.compressed_bytes.max(data.decoded.bytes) >= u32::MAX.into();
+        Ok(Descriptor::parse(self.layer.peek(Descriptor::NEEDED_BYTES)?, header.is_zip64 || is_large))
+    }
+}
+
+/// Returns the compression method of a member, or the reason why it cannot be decoded.
+fn supported_method(header: &LocalHeader) -> Result<ZipMethod, String> {
+    if header.common.is_encrypted {
+        return Err("the member is encrypted, so its content was not checked".to_owned());
+    }
+    let number = header.common.method;
+    ZipMethod::from_number(number).ok_or_else(|| {
+        let name = match number {
+            9 => " (Deflate64)",
+            14 => " (LZMA)",
+            98 => " (PPMd)",
+            _ => "",
+        };
+        format!("compression method {number}{name} is not supported, so the content was not checked")
+    })
+}
+
+/// Compares the data with the sums that the header or descriptor has `stated`, and with those that were `announced`
+/// before the data was read. The second may come from the central directory.
+fn content_problem(data: &Data, stated: Option<Sums>, announced: Option<Sums>) -> Option<Problem> {
+    let stated = match (&data.decoded.fault, stated) {
+        (None, Some(stated)) => stated,
+        (Some(ZipFault::Limit(message)), _) => return Some((&code::LIMIT_REACHED, message.clone())),
+        (Some(ZipFault::Corrupt(message)), _) => return Some((&code::ZIP_DAMAGED, message.clone())),
+        (Some(ZipFault::Stopped), _) => {
+            let bytes = announced.map_or(0, |sums| sums.bytes);
+            return Some((&code::ZIP_CHECKSUM, format!("the content is longer than the expected {bytes} bytes")));
+        }
+        (Some(ZipFault::Unsupported(message)), _) if stated.is_some() || !data.is_at_end => {
+            return Some((&code::ZIP_UNSUPPORTED, message.clone()));
+        }
+        (None | Some(ZipFault::Truncated | ZipFault::Unsupported(_)), _) => {
+            let message = format!("the zip file ends inside this member, after {} bytes of it", data.compressed_bytes);
+            return Some((&code::ZIP_TRUNCATED, message));
+        }
+    };
+
+    let actual = Sums { crc: data.decoded.crc, compressed_bytes: data.compressed_bytes, bytes: data.decoded.bytes };
+    let expected = [Some(stated), announced].into_iter().flatten().find(|expected| *expected != actual)?;
+    let message = if expected.bytes != actual.bytes {
+        format!("the content has {} bytes, expected {}", actual.bytes, expected.bytes)
+    } else if expected.crc != actual.crc {
+        format!("CRC-32 mismatch: {:08x}, expected {:08x}", actual.crc, expected.crc)
+    } else {
+        format!("the compressed data has {} bytes, expected {}", actual.compressed_bytes, expected.compressed_bytes)
+    };
+    Some((&code::ZIP_CHECKSUM, message))
+}
+
+fn name_problem(path: &[u8]) -> Option<Problem> {
+    path.contains(&0).then(|| (&code::ZIP_DAMAGED, "the name contains a NUL byte".to_owned()))
+}

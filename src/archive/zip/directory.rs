@@ -1,0 +1,78 @@
+//! Finds the central directory from the end of an archive that is in memory or mapped.
+
+use veritar_core::{to_u64, to_usize};
+
+use super::records::{CentralEntry, End, Record};
+
+/// Programs search this many bytes at the end of a file for the end record. It fits even with the longest comment.
+pub(crate) const MAX_END_BYTES: usize = Record::End.fixed_bytes() + u16::MAX as usize;
+
+/// The central directory, as programs see it that read an archive from its end.
+///
+/// It supplies modes and sizes before the members are read. It proves nothing, because the walk reads the directory
+/// again when it gets there, and compares that with the members.
+pub(crate) struct Directory {
+    /// The entries, sorted by their offsets. These are offsets in the file, even if other data precedes the archive.
+    pub(crate) entries: Vec<CentralEntry>,
+}
+
+impl Directory {
+    /// Returns `None` if `file` has no readable directory, or if that needs more than `max_bytes` of memory.
+    pub(crate) fn read(file: &[u8], max_bytes: u64) -> Option<Self> {
+        let (mut rest, prefix_bytes) = locate(file)?;
+        let mut entries = Vec::new();
+        let mut allowed_bytes = max_bytes;
+        while !rest.is_empty() {
+            let record = Record::CentralEntry.at_start_of(rest)?;
+            let mut entry = CentralEntry::parse(record);
+            entry.offset = entry.offset.checked_add(prefix_bytes)?;
+            allowed_bytes = allowed_bytes.checked_sub(entry.common.held_bytes())?;
+            entries.push(entry);
+            rest = rest.get(record.len()..)?;
+        }
+        entries.sort_by_key(|entry| entry.offset);
+        Some(Self { entries })
+    }
+
+    /// Whether `file` ends with a central directory that lists a member.
+    pub(crate) fn is_at_end_of(file: &[u8]) -> bool {
+        locate(file).is_some_and(|(directory, _)| Record::CentralEntry.at_start_of(directory).is_some())
+    }
+
+    /// Returns the entries of the members that begin at `offset` or later.
+    pub(crate) fn starting_from(&self, offset: u64) -> &[CentralEntry] {
+        let index = self.entries.partition_point(|entry| entry.offset < offset);
+        self.entries.get(index..).unwrap_or_default()
+    }
+
+    pub(crate) fn at(&self, offset: u64) -> Option<&CentralEntry> {
+        self.starting_from(offset).first().filter(|entry| entry.offset == offset)
+    }
+}
+
+/// Returns the bytes of the central directory, and the number of bytes that were put before the archive after it had
+/// been written.
+fn locate(file: &[u8]) -> Option<(&[u8], u64)> {
+    let search_start = file.len().saturating_sub(MAX_END_BYTES);
+    let searched = file.get(search_start..)?;
+    let (end_offset, record) = memchr::memmem::rfind_iter(searched, Record::END_SIGNATURE)
+        .find_map(|offset| Some((search_start + offset, Record::End.at_start_of(searched.get(offset..)?)?)))?;
+
+    let (directory_end, end) = zip64_end(file, end_offset).unwrap_or((end_offset, End::parse(record)));
+    if end.disk != 0 {
+        return None;
+    }
+    let start = directory_end.checked_sub(to_usize(end.directory_bytes))?;
+    Some((file.get(start..directory_end)?, to_u64(start).checked_sub(end.directory_offset)?))
+}
+
+/// Returns the offset and the content of the zip64 end record, if there is one before the record at `end_offset`.
+fn zip64_end(file: &[u8], end_offset: usize) -> Option<(usize, End)> {
+    let locator_offset = end_offset.checked_sub(Record::Locator64.fixed_bytes())?;
+    let locator = Record::Locator64.at_start_of(file.get(locator_offset..)?)?;
+    let record_at = |offset: usize| Some((offset, End::parse_zip64(Record::End64.at_start_of(file.get(offset..)?)?)));
+
+    // The stated offset is wrong if other data was put before the archive.
+    let usual_offset = locator_offset.checked_sub(Record::End64.fixed_bytes())?;
+    record_at(usual_offset).or_else(|| record_at(to_usize(End::located_offset(locator)?)))
+}

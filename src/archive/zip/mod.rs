@@ -1,0 +1,17 @@
+//! Parses the records of zip archives, as described in PKWARE's APPNOTE.TXT. Nothing here performs input or output.
+//!
+//! ```text
+//! local header, data, [descriptor] … │ central entry … │ [zip64 end, locator] end, comment
+//! ```
+//! A zip archive describes each member twice: in the *local header* before its data, and in the *central directory*.
+//! Some programs read only the first list and others only the second, so [`compare`] requires that they agree.
+
+mod comparison;
+mod directory;
+mod metadata;
+mod records;
+
+pub(crate) use comparison::{ReadMember, compare};
+pub(crate) use directory::{Directory, MAX_END_BYTES};
+pub(crate) use metadata::Metadata;
+pub(crate) use records::{CentralEntry, Descriptor, End, LocalHeader, Record, Sums, is_zip_start};
