@@ -195,6 +195,7 @@ fn parsers_use_no_io_and_no_paths() {
     let parsers = [
         "archive/tar/",
         "archive/cpio/",
+        "archive/zip/",
         "envelope/openpgp/packet.rs",
         "core/entry.rs",
         "core/finding.rs",

@@ -26,10 +26,10 @@ pub fn cpio_frames(data: &[u8]) {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Recorder {
+pub(crate) struct Recorder {
     events: Vec<String>,
     content: Vec<u8>,
-    is_open: bool,
+    pub(crate) is_open: bool,
 }
 
 fn walk(source: Box<dyn Source>, salvage: bool) -> (WalkSummary, Recorder) {

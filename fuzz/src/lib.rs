@@ -4,6 +4,7 @@
 mod bbolt;
 mod compressed;
 mod cpio;
+mod zip;
 mod documents;
 mod gzip;
 mod nested;
@@ -31,6 +32,7 @@ pub use rules::rule_file;
 pub use salvage::salvage;
 pub use tarball::{tar_differential, tar_frames};
 pub use verify::verify_archive;
+pub use zip::zip_members;
 
 use veritar_core::{KnownSecrets, Limits, Secret};
 

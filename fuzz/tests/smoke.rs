@@ -41,6 +41,22 @@ fn tar_differential() {
     run_on_files(CORPUS, &[".tar"], veritar_fuzz::tar_differential);
 }
 
+/// One deflated member with a data descriptor: complete, truncated, and with a changed byte.
+#[test]
+fn zip_members() {
+    let archive = b"PK\x03\x04\x14\0\x08\0\x08\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\0\0\0a\x4B\x04\0\
+        PK\x07\x08\x43\xBE\xB7\xE8\x03\0\0\0\x01\0\0\0\
+        PK\x01\x02\x14\0\x14\0\x08\0\x08\0\0\0\0\0\x43\xBE\xB7\xE8\x03\0\0\0\x01\0\0\0\x01\0\0\0\
+        \0\0\0\0\0\0\0\0\0\0\0\0\0\0a\
+        PK\x05\x06\0\0\0\0\x01\0\x01\0\x2F\0\0\0\x32\0\0\0\0\0";
+    for at in 0..archive.len() {
+        let mut changed = archive.to_vec();
+        veritar_fuzz::zip_members(&changed[..=at]);
+        changed[at] ^= 4;
+        veritar_fuzz::zip_members(&changed);
+    }
+}
+
 /// Two names of a file in the variant newc: complete, truncated, and with a changed byte.
 #[test]
 fn cpio_frames() {

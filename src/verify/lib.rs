@@ -89,6 +89,7 @@ mod sidecars;
 mod similar_paths;
 mod verification;
 mod verifier;
+mod zip_copy;
 
 pub use archive::Archive;
 pub use backup_manifest::BackupManifest;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use veritar_archive::tar::ByteCounts;
-use veritar_core::{Entry, EntryKind, Finding, hex};
+use veritar_core::{Entry, EntryKind, Finding, hex, known_size};
 use veritar_envelope::{Format, Integrity, LayerReport};
 use veritar_rule::{AppliedRuleSet, Coverage};
 
@@ -158,8 +158,7 @@ pub struct MemberCounts {
 impl MemberCounts {
     pub(crate) fn count(&mut self, entry: &Entry<'_>) {
         self.entries += 1;
-        self.content_bytes =
-            self.content_bytes.saturating_add(veritar_core::known_size(entry.size).unwrap_or_default());
+        self.content_bytes = self.content_bytes.saturating_add(known_size(entry.size).unwrap_or_default());
         let kind = match entry.kind {
             EntryKind::File | EntryKind::Contiguous | EntryKind::Sparse => &mut self.files,
             EntryKind::Directory => &mut self.directories,

@@ -30,6 +30,7 @@ use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
+use crate::zip_copy::copy_checked_zip;
 
 /// The message for an attempt to salvage a zip archive.
 pub(crate) const ZIP_NOT_SALVAGED: &str =
@@ -335,11 +336,14 @@ impl ArchiveReader {
     }
 
     /// Writes the decoded tar to `out`. The tar is not parsed, and the layers are only verified after everything has
-    /// been written.
+    /// been written. A zip archive is parsed, because it has the checksums that a layer would have.
     ///
     /// # Errors
     /// Fails if the archive cannot be read. A write error is returned inside the [`Unsettled`] value instead.
     pub fn copy_to(mut self, out: &mut dyn io::Write) -> Result<Unsettled<io::Result<()>>, Error> {
+        if self.kind == ContentKind::Zip {
+            return self.copy_zip_to(out);
+        }
         let mut written = Ok(());
         if let Some(LayerStack { mut layer, .. }) = self.stack.take() {
             let input_error = |error| Error::Input { archive: self.outcome.archive.clone(), error };
@@ -353,6 +357,21 @@ impl ArchiveReader {
                 self.outcome.layers = layer.close().map_err(input_error)?;
             }
         }
+        Ok(Unsettled::new(self.finish(), written))
+    }
+
+    fn copy_zip_to(mut self, out: &mut dyn io::Write) -> Result<Unsettled<io::Result<()>>, Error> {
+        let Some(mut stack) = self.stack.take() else { return Ok(Unsettled::new(self.finish(), Ok(()))) };
+        let options = WalkOptions { limits: &self.limits, depth: stack.depth, salvage: false };
+        let copied = copy_checked_zip(&mut *stack.layer, options, out).map_err(|error| self.input_error(error))?;
+        let written = match copied {
+            Ok(findings) => {
+                self.outcome.findings = findings;
+                self.outcome.layers = stack.layer.close().map_err(|error| self.input_error(error))?;
+                Ok(())
+            }
+            Err(error) => Err(error),
+        };
         Ok(Unsettled::new(self.finish(), written))
     }
 

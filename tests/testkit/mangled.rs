@@ -109,7 +109,7 @@ pub fn all() -> Vec<(&'static str, Vec<u8>)> {
             let content = random(12_000, 1);
             with_zeros(&gzip(&Tarball::default().file("random", &content).end()), 4096, 4096)
         }),
-        ("bad/other-archive.zip", b"PK\x05\x06\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0".to_vec()),
+        ("bad/other-archive.7z", b"7z\xBC\xAF\x27\x1C\0\x04".to_vec()),
         ("bad/no-archive.pdf", b"%PDF-1.4\n%%EOF\n".to_vec()),
     ]
 }

@@ -20,7 +20,7 @@ use std::io;
 use std::sync::Arc;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
-use veritar_core::{Limits, SecretProvider, to_u64, to_usize};
+use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, to_u64, to_usize};
 use veritar_io::zeros;
 use veritar_probe::{CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings};
 use veritar_probe::{damage_probe, database_log_probe};
@@ -235,6 +235,10 @@ impl<'s> ContentCheck<'s> {
         let kind = classify(name, head, ContentOrigin::Member);
         match (kind, treatment(kind, name.promise(), ContentOrigin::Member)) {
             (ContentKind::Zeros, _) => CheckState::CountingZeros(ZeroRun::default()),
+            // Only the size shows whether a snapshot ends with a digest, and where that begins.
+            (ContentKind::File(SingleFile::EtcdSnapshot), _) if self.size == UNKNOWN_SIZE => {
+                CheckState::Decided(not_read("its size is unknown in a stream, so save the zip file to a disk first"))
+            }
             (ContentKind::File(file), Treatment::Check) => CheckState::Probing(damage_probe(file, &input), Some(file)),
             (_, Treatment::Check) => self.open_inner(kind),
             _ => CheckState::Decided(no_backup::result(kind, name, head)),

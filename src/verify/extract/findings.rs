@@ -44,6 +44,10 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<It
 pub(super) fn remove_irrelevant(outcome: &mut Outcome) {
     // The unpacker writes paths of any length. It refuses a selected member itself if a component is too long.
     outcome.findings.retain(|finding| finding.code != &code::TAR_LONG_PATH);
+    // A verification loses little without modes and links, but the extracted files differ from the original ones.
+    for finding in outcome.findings.iter_mut().filter(|finding| finding.code == &code::ZIP_NO_METADATA) {
+        finding.severity = Severity::Warning;
+    }
     outcome.verdict = Verdict::of(&outcome.findings, false);
 }
 

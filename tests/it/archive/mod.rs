@@ -1,4 +1,4 @@
-//! Parsing and walking tar and cpio archives, compared with other readers.
+//! Parsing and walking tar, cpio and zip archives, compared with other readers.
 
 mod ambiguous;
 mod cpio;
@@ -12,3 +12,4 @@ mod readers;
 pub mod salvage;
 mod tar;
 mod volumes;
+pub mod zip;

@@ -11,7 +11,6 @@ const WRITERS: &[(&str, &str, &str)] = &[
     ("genisoimage", "-quiet -J -R -udf -o OUT DIR", "ISO 9660"),
     ("bsdtar", "-cf OUT --format=iso9660 -C DIR .", "ISO 9660"),
     ("bsdtar", "-cf OUT --format=7zip -C DIR .", "7z"),
-    ("bsdtar", "-cf OUT --format=zip -C DIR .", "zip"),
     ("bsdtar", "-cf OUT --format=xar -C DIR .", "xar"),
     ("bsdtar", "-cf OUT --format=warc -C DIR .", "WARC"),
     ("bsdtar", "-cf OUT --format=shar -C DIR .", "shell archive"),

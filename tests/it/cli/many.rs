@@ -61,7 +61,7 @@ fn backups_that_only_other_programs_read_are_not_skipped() {
     let zip = b"PK\x03\x04\x14\0\0\0\x08\0 and so on";
     let unknown = b"\x8f\x01 in the format of another program \xff";
     for (name, content) in [
-        ("shop.zip", &zip[..]),
+        ("shop.7z", &b"7z\xBC\xAF\x27\x1C\0\x04 and so on"[..]),
         ("shop.bak", unknown),
         ("minutes.docx", zip),
         ("notes.txt", b"call Jane"),
@@ -73,7 +73,7 @@ fn backups_that_only_other_programs_read_are_not_skipped() {
     let path = folder.path().to_str().unwrap();
     let (code, out, _) = run(&["verify", "--quiet", path]);
     assert!(
-        code == 3 && out.contains("shop.zip: source/other-archive") && out.contains("shop.bak: source/unreco"),
+        code == 3 && out.contains("shop.7z: source/other-archive") && out.contains("shop.bak: source/unreco"),
         "{out}"
     );
     assert!(out.contains("3 archives: 1 pass, 2 inconclusive"), "{out}");

@@ -240,8 +240,8 @@ fn damaged_zip_archives_fail() {
     let two = [&good[..directory], &good[..]].concat();
     let outcome = verify(&two);
     assert_eq!((codes(&outcome), outcome.verdict), (vec!["wrapper/unsupported"], Verdict::Inconclusive));
-    // Any other zip archive is named, and not read.
-    assert_eq!(codes(&verify(&zip(name, b"text", true))), ["source/other-archive"]);
+    // Any other zip archive is not a layer, but an archive with members.
+    assert_eq!(verify(&zip(name, b"text", true)).inventory.files, 1);
 }
 
 #[test]

@@ -15,6 +15,6 @@ mod memory;
 pub mod parity;
 pub mod places;
 mod repair;
-mod same_verdict;
+pub mod same_verdict;
 mod several_products;
 mod verdicts;

@@ -8,6 +8,7 @@ use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, find_built_in};
 use veritar_verify::FoundArchives;
 
+use crate::archive::zip::zip_of;
 use crate::rule::builtin::sets::{GOOD, custom_dump};
 use crate::support::members::add;
 use crate::support::random::Random;
@@ -51,6 +52,7 @@ fn files() -> Vec<(String, Vec<u8>)> {
     files.extend(
         ["zst", "xz", "bz2"].map(|suffix| (format!("kept.tar.{suffix}"), compressed::kept(&format!(".tar.{suffix}")))),
     );
+    files.push(("site.zip".to_owned(), zip_of("numbers", &Random::new(1).bytes(3000))));
     files
 }
 
