@@ -5,6 +5,7 @@ mod age;
 mod bbolt;
 mod compressed;
 mod cpio;
+mod zip;
 mod documents;
 mod gzip;
 mod nested;
@@ -33,6 +34,7 @@ pub use rules::rule_file;
 pub use salvage::salvage;
 pub use tarball::{tar_differential, tar_frames};
 pub use verify::verify_archive;
+pub use zip::zip_members;
 
 use veritar_core::{KnownSecrets, Limits, Secret};
 

@@ -91,6 +91,7 @@ mod similar_paths;
 mod split;
 mod verification;
 mod verifier;
+mod zip_copy;
 
 pub use archive::Archive;
 pub use backup_manifest::BackupManifest;

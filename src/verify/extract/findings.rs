@@ -16,7 +16,7 @@ const IRRELEVANT_AREAS: [&str; 3] = ["entry", "rule", "rules"];
 
 /// An inconclusive finding in these areas only says that a member was not read, for example because it is encrypted.
 /// Other inconclusive findings, such as a dump without an end marker, can mean that data is missing.
-const UNREAD_AREAS: [&str; 6] = ["age", "content", "limit", "openpgp", "source", "wrapper"];
+const UNREAD_AREAS: [&str; 7] = ["age", "content", "limit", "openpgp", "source", "wrapper", "zip"];
 
 /// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
 pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
@@ -44,6 +44,10 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<It
 pub(super) fn remove_irrelevant(outcome: &mut Outcome) {
     // The unpacker writes paths of any length. It refuses a selected member itself if a component is too long.
     outcome.findings.retain(|finding| finding.code != &code::TAR_LONG_PATH);
+    // A verification loses little without modes and links, but the extracted files differ from the original ones.
+    for finding in outcome.findings.iter_mut().filter(|finding| finding.code == &code::ZIP_NO_METADATA) {
+        finding.severity = Severity::Warning;
+    }
     outcome.verdict = Verdict::of(&outcome.findings, false);
 }
 
