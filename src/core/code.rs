@@ -449,7 +449,7 @@ codes! {
         "Give the passphrase or identity that was in use when the backup was made.";
     AGE_UNSUPPORTED = "age/unsupported", Error, Inconclusive,
         "the file uses a feature of age that is not supported",
-        "veritar opens files that are encrypted with a passphrase or for an X25519 recipient. It does not support SSH keys, plugins or other types of recipient.",
+        "veritar opens files that are encrypted with a passphrase or for an X25519 or post-quantum recipient. It does not support SSH keys, plugins or other types of recipient.",
         "Decrypt the file with age, as in `age --decrypt --identity KEY FILE | veritar verify -`. Check the exit status of age, too.";
     AGE_MALFORMED = "age/malformed", Error, Fail,
         "the header or armor of an age file is damaged",
@@ -738,7 +738,7 @@ codes! {
     VOLUME_DOUBTFUL = "volume/doubtful", Warning, Fail,
         "files may not be consecutive parts of one archive",
         "Parts written by `split` have no headers that show their order. If the archive has no checksums either, veritar may not notice that the parts are in the wrong order.",
-        "Give all parts of one archive in the correct order.";
+        "Give all parts of one archive in the correct order. Delete parts that are left over from an earlier backup.";
 
     // --- members ---
     ENTRY_UNSAFE_PATH = "entry/unsafe-path", Error, Fail,

@@ -245,7 +245,8 @@ limits! {
     /// Maximum memory for what an extraction must remember until its end. Each file takes 32 bytes. Each directory and
     /// symbolic link takes about 256 bytes plus twice the length of its path.
     deferred_bytes: "deferred-bytes" = 2 * GIB;
-    /// Maximum memory for deriving a key from a passphrase with Argon2. The OpenPGP library rPGP has the same limit.
+    /// Maximum memory for deriving a key from a passphrase with Argon2 or scrypt. The OpenPGP library rPGP has the same
+    /// limit.
     argon2_bytes: "argon2-bytes" = 2 * GIB;
 }
 

@@ -54,7 +54,8 @@ pub trait SecretProvider: Send {
         Ok(None)
     }
 
-    /// Returns the OpenPGP secret keys to try, if any. Each is the content of a binary or armored key file.
+    /// Returns the secret keys to try, if any. Each is the content of a binary or armored OpenPGP key file, or of an
+    /// identity file of age.
     ///
     /// # Errors
     /// The keys could not be read from their source.

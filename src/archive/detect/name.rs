@@ -130,7 +130,8 @@ impl<'a> FileName<'a> {
 }
 
 fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
-    if name.eq_ignore_ascii_case(b"snapshot.db") || name.starts_with(b"etcd-snapshot") {
+    // The suffix `.rdb` alone says nothing, because R and LibreOffice also use it.
+    if is_one_of(name, &["snapshot.db", "dump.rdb"]) || name.starts_with(b"etcd-snapshot") {
         return ExpectedContent::Dump;
     }
     let Some((stem, suffix)) = split_suffix(without_rotation(name)) else {

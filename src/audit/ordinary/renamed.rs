@@ -60,8 +60,8 @@ fn may_be_open(modified: Option<Timestamp>, now: Timestamp) -> bool {
 /// Finds the files that have replaced an archive, and are named like it with a further suffix. Returns the path of each
 /// such file, with the path of the archive.
 ///
-/// A log can also have such a name, and can outlive its archive. It is told apart by its size and its time. If no archive
-/// of the series is left to compare with, only its suffix can show that a file is harmless.
+/// A log can also have such a name, and can outlive its archive. It is told apart by its size and its time. If no
+/// archive of the series is left to compare with, only its suffix can show that a file is harmless.
 pub(super) fn replaced_archives<'a>(
     records: &[ArchiveRecord],
     skipped: &'a [SkippedFile],

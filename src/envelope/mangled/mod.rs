@@ -83,7 +83,7 @@ pub fn describe_unknown(head: &[u8], is_header: IsHeader<'_>) -> Option<String> 
     if let Some(offset) = find_headers(head, is_header).next() {
         return Some(format!(
             "the file starts in the middle of a tar archive (first member at byte {offset}), like a later part from \
-             `split`; verify all parts together with `cat PART… | veritar verify -`"
+             `split`; give the first part instead, or pipe all parts into `veritar verify -`"
         ));
     }
     line_endings::describe_unknown(head).map(str::to_owned)

@@ -77,7 +77,7 @@ impl Head {
 
     /// Whether the bytes begin a tar or cpio archive that is neither compressed nor encrypted. Each header and each
     /// member of such an archive can look like the start of another archive.
-    fn is_plain_archive(&self) -> bool {
+    pub(super) fn is_plain_archive(&self) -> bool {
         matches!(self.kind, ContentKind::Tar | ContentKind::Cpio)
     }
 

@@ -68,6 +68,9 @@ pub(crate) struct SplitArchive {
     joined_name: String,
     /// The name of the part before the first one that exists, if the start of the archive is missing.
     missing_start: Option<String>,
+    /// The name of part 0, if the parts of a plain tar or cpio begin with number 1. If that part ended between two
+    /// members, the others are a valid archive without it.
+    possible_start: Option<String>,
     /// The name of a part that is too short, although another follows it.
     short_part: Option<String>,
     /// The name of a file that is named like the second part, although the first part is complete alone.
@@ -110,7 +113,8 @@ impl SplitArchive {
 
         let candidates = Candidates { parts: &archive.parts, style, head: &head };
         if candidates.is_first_incomplete() {
-            return Some(archive);
+            let possible_start = counter.previous().filter(|_| head.is_plain_archive()).map(|name| name.name());
+            return Some(Self { possible_start, ..archive });
         }
         // A first part can also be alone. Letters show that it comes from `split`, and so does a tar without an end.
         let is_lone_part = match style {
@@ -180,6 +184,7 @@ impl SplitArchive {
             parts,
             joined_name: joined_name.to_owned(),
             missing_start: None,
+            possible_start: None,
             unused_file: None,
             is_single_file: head.is_single_file(),
             has_known_start: head.begins_archive(),

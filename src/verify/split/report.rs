@@ -20,6 +20,14 @@ impl SplitArchive {
             let message = format!("the first part is missing: there is no file {}", escaped(name.as_bytes()));
             findings.push(Finding::new(&code::VOLUME_PART_MISSING, Location::whole(), message));
         }
+        if let Some(name) = &self.possible_start {
+            let message = format!(
+                "there is no part {}, and an archive without compression or encryption cannot show whether it is \
+                 missing; check that your numbers start at 1",
+                escaped(name.as_bytes())
+            );
+            findings.push(Finding::new(&code::VOLUME_DOUBTFUL, Location::whole(), message));
+        }
         for name in self.parts.iter().flat_map(|part| &part.missing_before) {
             let message = format!("the part {} is missing", escaped(name.as_bytes()));
             findings.push(Finding::new(&code::VOLUME_PART_MISSING, Location::whole(), message));

@@ -40,6 +40,7 @@ fn files() -> Vec<(String, Vec<u8>)> {
         ("backup.sql", only_content(databases::sql_dump())),
         ("shop.sqlite", only_content(databases::sqlite_database())),
         ("shop.dump", only_content(custom_dump("shop", "15.18"))),
+        ("dump.rdb", databases::redis_snapshot()),
         ("snapshot.db", containers::snapshot()),
         ("portainer.db", bbolt::sample()),
         ("site.tar", site("notes.txt", &b"bread ".repeat(500))),

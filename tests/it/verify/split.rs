@@ -253,3 +253,10 @@ fn an_audit_sees_one_archive_and_notices_a_changed_part() {
     shell.ok("printf changed | dd of=b/s.tar.gz.ac conv=notrunc status=none");
     assert_eq!(archives()[0]["verdict"], "fail");
 }
+
+#[test]
+fn a_plain_tar_that_may_have_lost_part_0_gets_a_warning() {
+    let shell = site();
+    assert_eq!(shell.run("split -d -b 4096 whole.tar b/s.tar. && rm b/s.tar.00").0, 0);
+    assert_finding(&only(&shell, "--fail-on warning b"), "fail", "volume/doubtful", "s.tar.00");
+}
