@@ -33,7 +33,7 @@ const MAX_LINK_BYTES: u64 = 64 << 10;
 pub(super) struct ExtraFields<'a>(pub(super) &'a [u8]);
 
 impl<'a> ExtraFields<'a> {
-    /// Returns the content of a field. Malformed fields are ignored, because some programs use them as padding.
+    /// Returns the content of the first field with this `identifier`.
     pub(super) fn find(self, identifier: u16) -> Option<&'a [u8]> {
         let mut rest = self.0;
         loop {
@@ -43,6 +43,16 @@ impl<'a> ExtraFields<'a> {
             }
             rest = after;
         }
+    }
+
+    /// Whether a field is longer than the space that is left. Up to three bytes at the end may be padding.
+    pub(super) fn is_malformed(self) -> bool {
+        let mut rest = self.0;
+        while let Some(after_length) = rest.get(4..) {
+            let Some(after_field) = after_length.get(le_u16(rest, 2).into()..) else { return true };
+            rest = after_field;
+        }
+        false
     }
 
     /// Returns the UTF-8 form of a `name` in an old character set. Its checksum shows that it belongs to that name.

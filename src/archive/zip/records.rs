@@ -139,6 +139,8 @@ pub(crate) struct LocalHeader {
     /// It is `None` if the sums follow the data, in a descriptor.
     pub(crate) sums: Option<Sums>,
     pub(crate) is_zip64: bool,
+    /// Whether an extra field reaches beyond the header. unzip and bsdtar report such a member as damaged.
+    pub(crate) has_malformed_field: bool,
 }
 
 impl LocalHeader {
@@ -146,16 +148,16 @@ impl LocalHeader {
         let (name, extra) = name_and_extra(record, Record::LocalHeader, 26);
         let zip64 = extra.find(ZIP64_FIELD);
         let sizes = [le_u32(record, 22), le_u32(record, 18)];
-        let [bytes, compressed_bytes] = match zip64.unwrap_or_default() {
-            // In a local header, the field should have both sizes even if only one of them needs it.
-            field if field.len() >= 16 && sizes.contains(&u32::MAX) => [le_u64(field, 0), le_u64(field, 8)],
-            field => widen(sizes, field),
-        };
+        let field = zip64.unwrap_or_default();
+        // In a local header, the field should have both sizes even if only one of them needs it.
+        let skips_first_size = sizes[0] != u32::MAX && field.len() >= 16;
+        let [bytes, compressed_bytes] = widen(sizes, if skips_first_size { &field[8..] } else { field });
         let has_descriptor = le_u16(record, 6) & DESCRIPTOR_FLAG != 0;
         Self {
             common: Common::parse(record.get(4..).unwrap_or_default(), name, extra),
             sums: (!has_descriptor).then_some(Sums { crc: le_u32(record, 14), compressed_bytes, bytes }),
             is_zip64: zip64.is_some(),
+            has_malformed_field: extra.is_malformed(),
         }
     }
 }

@@ -228,10 +228,20 @@ fn damage_and_unsupported_members_are_named() {
     expect(&changed(&[6, central + 8], 1), Verdict::Inconclusive, &["zip/unsupported"]);
     expect(&changed(&[8, central + 10], 14), Verdict::Inconclusive, &["zip/unsupported"]);
 
+    // A longer extra field swallows the descriptor of an empty member, which is no valid field.
+    let mut swallowed = zip(&[Member::new(b"a", b"", STORED, true)]);
+    swallowed[28] = 4;
+    assert_eq!(zip_codes(&check(whole(&swallowed))), ["zip/damaged"]);
+
     expect(&[&good[..], b"done\n"].concat(), Verdict::Pass, &["zip/extra-data"]);
     expect(&[&good[..], &[0; 70_000]].concat(), Verdict::Fail, &["zip/damaged"]);
     assert_eq!(check(whole(&good.repeat(2))).verdict, Verdict::Fail);
-    let after_program = check(whole(&[b"#!/bin/sh\n", &good[..]].concat()));
+
+    // After other data, a zip archive is only recognised by its name and its end.
+    let directory = scratch();
+    let path = directory.path().join("site.zip");
+    std::fs::write(&path, [b"#!/bin/sh\n", &good[..]].concat()).unwrap();
+    let after_program = verify(&path, &allowing_unknown(), &mut secrets()).unwrap();
     assert_eq!((after_program.verdict, zip_codes(&after_program)), (Verdict::Pass, vec!["zip/extra-data"]));
 }
 

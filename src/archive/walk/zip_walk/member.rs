@@ -56,7 +56,7 @@ impl ZipWalk<'_> {
         self.layer.skip(descriptor.map_or(0, |descriptor| to_u64(descriptor.bytes)))?;
         self.account(Part::Descriptor);
 
-        let problem = content_problem(&data, stated, announced).or_else(|| name_problem(&metadata.path));
+        let problem = content_problem(&data, stated, announced).or_else(|| header_problem(&header, &metadata.path));
         let is_intact = problem.is_none() && !is_contradicted;
         if let Some((code, message)) = problem {
             let location = Location::at(self.options.depth, offset).of_entry(&metadata.path);
@@ -170,6 +170,9 @@ fn content_problem(data: &Data, stated: Option<Sums>, announced: Option<Sums>) -
     Some((&code::ZIP_CHECKSUM, message))
 }
 
-fn name_problem(path: &[u8]) -> Option<Problem> {
+fn header_problem(header: &LocalHeader, path: &[u8]) -> Option<Problem> {
+    if header.has_malformed_field {
+        return Some((&code::ZIP_DAMAGED, "an extra field is longer than the local header".to_owned()));
+    }
     path.contains(&0).then(|| (&code::ZIP_DAMAGED, "the name contains a NUL byte".to_owned()))
 }
