@@ -179,6 +179,7 @@ impl Costs {
             Wrapper::Zstd => "zst",
             Wrapper::Xz => "xz",
             Wrapper::Age => "age",
+            Wrapper::Zip => "zip",
             Wrapper::Gpg(_) => "gpg",
         };
         let outside = format!("{inside}.{suffix}");

@@ -41,6 +41,9 @@ pub(crate) enum Wrapper {
     /// age with an X25519 identity.
     #[allow(dead_code, reason = "only one of the two benchmarks uses it")]
     Age,
+    /// A zip file with the members of the tar.
+    #[allow(dead_code, reason = "only one of the two benchmarks uses it")]
+    Zip,
 }
 
 /// Options for gpg.
@@ -63,6 +66,7 @@ impl Wrapper {
             Self::Xz => Some("xz"),
             Self::Gpg(_) => Some("gpg"),
             Self::Age => Some("age"),
+            Self::Zip => Some("bsdtar"),
         }
     }
 
@@ -81,6 +85,7 @@ impl Wrapper {
             Self::Zstd => program("zstd", &["-q", "-c"]),
             Self::Xz => program("xz", &["-T2", "-2", "-c"]),
             Self::Age => program("age", &["--encrypt", "--identity", IDENTITY_FILE]),
+            Self::Zip => program("bsdtar", &["-cf", "-", "--format=zip", "@-"]),
             Self::Gpg(gpg) => {
                 let mut command = program("gpg", UNATTENDED);
                 command.arg(format!("--s2k-count={}", gpg.octets));

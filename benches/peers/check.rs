@@ -35,6 +35,7 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
             same(&sha256sum(&String::from_utf8(ours)?), &theirs)?;
             report.has(theirs.len())?;
         }
+        Work::TestZip => report.has(theirs.lines().filter(|line| line.trim_start().starts_with("testing:")).count())?,
         Work::BackUp(_) | Work::Extract => {}
     }
     if row.input.is_large() && row.input != Input::Large {

@@ -23,6 +23,8 @@ pub(crate) enum Work {
     Members,
     /// The same, but veritar also hashes the archive itself.
     MembersAndFile,
+    /// veritar checks a zip file with its default options, and so hashes it and its members. unzip checks the CRCs.
+    TestZip,
     /// veritar checks the archive with the matching built-in rule set and its probes. The other program only decrypts
     /// and lists.
     Judge,
@@ -67,6 +69,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("pgp-partial", Input::PartialLengths, Work::Members, 1.6),
     row("pgp-go", Input::GoLengths, Work::Members, 1.5),
     row("age", Input::Age, Work::Members, 1.0),
+    row("zip", Input::Zip, Work::TestZip, 2.0),
     row("ucp", Input::Ucp, Work::Judge, 1.5),
     // At most 10 % slower.
     row("backup", Input::Storage, Work::BackUp(Sealed::No), 0.91),
@@ -94,6 +97,7 @@ impl Row {
             Work::Names => &["list", "--format", "names"],
             Work::Members => &[&["verify", "--rules", BY_PATH], MEMBERS_ALONE].concat(),
             Work::MembersAndFile => &["verify", "--rules", BY_PATH],
+            Work::TestZip => &["verify", "--allow-unknown"],
             Work::Judge => &["verify"],
             Work::BackUp(sealed) => return back_up(store, sealed),
             Work::Extract => return veritar(store, &["extract", "--to", EXTRACTED], self.input).into_folder(EXTRACTED),
@@ -110,6 +114,7 @@ impl Row {
             Work::BackUp(sealed) => return vec![pack(store, sealed)],
             Work::Names => vec![vec!["tar", "-tf", file], vec!["bsdtar", "-tf", file]],
             Work::Members | Work::MembersAndFile => vec![mtree.to_vec()],
+            Work::TestZip => vec![vec!["unzip", "-t", file]],
             Work::Judge => vec![vec!["tar", "-t"]],
             Work::Extract => {
                 let archive = if self.input.is_encrypted() { "-" } else { file };

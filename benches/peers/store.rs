@@ -72,6 +72,8 @@ pub(crate) enum Input {
     GoLengths,
     /// Encrypted by age for an X25519 identity.
     Age,
+    /// The members of `large.tar` in a zip file, deflated by bsdtar.
+    Zip,
     /// A UCP backup, encrypted by gpg with its default options.
     Ucp,
     /// A folder with registry storage; the blobs are the members of `large.tar`.
@@ -91,6 +93,7 @@ impl Input {
             Self::PartialLengths => "large-partial.tar.gpg",
             Self::GoLengths => "large-go.tar.gpg",
             Self::Age => "large.tar.age",
+            Self::Zip => "large.zip",
             Self::Ucp => "ucp.tar.gpg",
             Self::Storage => "storage",
         }
@@ -105,6 +108,7 @@ impl Input {
             Self::Zstd => Some(Wrapper::Zstd),
             Self::Xz => Some(Wrapper::Xz),
             Self::Age => Some(Wrapper::Age),
+            Self::Zip => Some(Wrapper::Zip),
             Self::Gpg | Self::Ucp => gpg(true, false),
             Self::OneLength => gpg(false, false),
             Self::PartialLengths => gpg(false, true),

@@ -22,8 +22,8 @@ use crate::verify::same_verdict::{allowing_unknown, site};
 use veritar_testkit::gzip;
 use veritar_testkit::products::pack;
 
-/// An identity from the public test vectors.
-pub const IDENTITY: &str = "AGE-SECRET-KEY-1EGTZVFFV20835NWYV6270LXYVK2VKNX2MMDKWYKLMGR48UAWX40Q2P2LM0";
+/// An identity that was generated for these tests. It is also in `tests/it/parts/age/identity`.
+pub const IDENTITY: &str = "AGE-SECRET-KEY-16K8W7QY5AX8AWWYEED9V9G84HLTKH3A09X6RUL4SXYP6MK2JNMCSGS73YU";
 
 const CONTENT_BYTES: usize = 64 << 10;
 const CHUNK_BYTES: usize = CONTENT_BYTES + 16;

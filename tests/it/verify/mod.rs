@@ -18,4 +18,5 @@ mod repair;
 pub mod same_verdict;
 mod several_products;
 mod split;
+mod zip_matrix;
 mod verdicts;
