@@ -71,8 +71,21 @@ pub struct Code {
 }
 
 /// Areas whose errors mean that data is damaged or was not checked.
-const FIXED_AREAS: &[&str] =
-    &["compressed", "cpio", "gzip", "limit", "mangled", "openpgp", "rules", "source", "tar", "volume", "wrapper"];
+const FIXED_AREAS: &[&str] = &[
+    "age",
+    "compressed",
+    "cpio",
+    "gzip",
+    "limit",
+    "mangled",
+    "openpgp",
+    "rules",
+    "source",
+    "tar",
+    "volume",
+    "wrapper",
+    "zip",
+];
 
 impl Code {
     /// The part of the identifier before the slash.
@@ -643,7 +656,7 @@ codes! {
         "Read the `.members.txt` file next to the archive. It marks a member as proved if a checksum or digest of the original data confirms the member's content. Check all other members yourself, for example against an older backup. Then accept the archive with `--severity salvage/unproved=warning`.";
     TAR_NO_MEMBERS = "tar/no-members", Error, Fail,
         "archive is empty",
-        "The file is a valid tar archive, but contains only an end-of-archive marker. It restores nothing.",
+        "The file is a valid archive, but contains only its end marker. It restores nothing.",
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning, Fail,
         "archive holds nothing to restore",
@@ -726,7 +739,7 @@ codes! {
     VOLUME_PART_MISSING = "volume/part-missing", Error, Fail,
         "a part of a split archive is missing",
         "The parts that `split` writes are numbered without gaps. Without one of them, the archive cannot be restored completely.",
-        "Copy the missing part from its source. If it is lost, `veritar repair` salvages what it can.";
+        "Copy the missing part from its source. If it is lost, `veritar repair` can salvage the remaining members of a tar.";
     VOLUME_SEQUENCE = "volume/sequence", Error, Fail,
         "volume is missing or in the wrong order",
         "A volume does not continue where the previous one ended, so the remaining members were not read.",
@@ -1268,6 +1281,10 @@ codes! {
         "Redis snapshot does not match its checksum",
         "The file has changed since Redis wrote it, so Redis will refuse to start with it.",
         "Copy the file again from its source, or use another backup.";
+    REDIS_APPENDED = "redis/second-snapshot", Error, Fail,
+        "a second Redis snapshot follows the first",
+        "Redis loads only the first snapshot in a file, which is the oldest one. The cause is usually `>>` in place of `>`.",
+        "Write each snapshot to a new file. To get the next snapshot, run `tail --bytes=+N FILE`, where N is the position of the finding plus 1.";
     REDIS_HEADER = "redis/header", Error, Fail,
         "Redis snapshot has no valid header",
         "Either the start of the file is damaged, or the file is not an RDB file.",

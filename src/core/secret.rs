@@ -117,3 +117,12 @@ impl SecretProvider for KnownSecrets {
         if has_secret { ExpectedEncryption::Named } else { ExpectedEncryption::Unknown }
     }
 }
+
+/// Returns the part of `text` that a message may quote. It ends where the secret part of an age identity begins.
+///
+/// Such an identity is a single line, so users also put it where veritar expects a file name or an archive.
+pub fn before_secret(text: &[u8]) -> &[u8] {
+    const PREFIX: &[u8] = b"AGE-SECRET-KEY-";
+    let start = text.windows(PREFIX.len()).position(|window| window == PREFIX);
+    start.and_then(|start| text.get(..start.saturating_add(PREFIX.len()))).unwrap_or(text)
+}

@@ -22,8 +22,13 @@ const FIRST_VERSION_WITH_CHECKSUM: u16 = 5;
 /// from its output, and Redis ignores them when it loads the file.
 const TRANSFER_MARK_BYTES: usize = 40;
 
-/// The number of bytes at the end that are kept out of the checksum until the file has ended.
-const TAIL_BYTES: usize = 1 + CHECKSUM_BYTES + TRANSFER_MARK_BYTES;
+/// The number of bytes at the end that are kept out of the checksum, and searched for the end of the snapshot. Redis
+/// ignores what follows a snapshot, and this leaves room for a transfer mark and a line of text.
+const TAIL_BYTES: usize = 256;
+
+/// The first bytes of a snapshot.
+const MAGICS: [&[u8; MAGIC_BYTES]; 2] = [b"REDIS0", b"VALKEY"];
+const MAGIC_BYTES: usize = 6;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "redis-rdb",
@@ -36,6 +41,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             tail: Vec::new(),
             before_tail: Digest::new(CrcAlgorithm::Crc64Redis),
             bytes: 0,
+            second_snapshot: None,
         })
     })
 };
@@ -47,6 +53,9 @@ struct Snapshot {
     tail: Vec<u8>,
     before_tail: Digest,
     bytes: u64,
+    /// The offset of a snapshot that follows the first one. The checksum at the end of the file cannot show this,
+    /// because the CRC of a snapshot together with its checksum is zero.
+    second_snapshot: Option<u64>,
 }
 
 /// The ways in which a snapshot can end, from the best to the worst.
@@ -78,9 +87,41 @@ impl Snapshot {
         }
     }
 
-    fn tail_without_transfer_mark(&self) -> Option<&[u8]> {
-        let (tail, mark) = self.tail.split_last_chunk::<TRANSFER_MARK_BYTES>()?;
-        mark.iter().all(u8::is_ascii_hexdigit).then_some(tail)
+    /// Examines the end of a file whose last bytes are `tail`.
+    fn best_ending(&self, tail: &[u8], version: u16) -> Ending {
+        // Only a checksum can confirm that the snapshot ends before other data.
+        let mut earlier_ends = (0..tail.len()).filter_map(|end| tail.get(..end));
+        if earlier_ends.any(|tail| self.ending(tail, version) == Ending::Confirmed) {
+            return Ending::Confirmed;
+        }
+        let at_end = self.ending(tail, version);
+        match tail.split_last_chunk::<TRANSFER_MARK_BYTES>() {
+            Some((before, mark)) if mark.iter().all(u8::is_ascii_hexdigit) => at_end.min(self.ending(before, version)),
+            _ => at_end,
+        }
+    }
+
+    /// Adds `bytes` to the tail, and notes a second snapshot if they end with its magic.
+    fn push(&mut self, bytes: &[u8]) {
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
+        self.header.extend(bytes.iter().take(RDB_HEADER_BYTES.saturating_sub(self.header.len())));
+
+        // The oldest bytes leave the tail first, and only then those that have just arrived.
+        let excess = self.tail.len().saturating_add(bytes.len()).saturating_sub(TAIL_BYTES);
+        let from_tail = excess.min(self.tail.len());
+        self.before_tail.update(self.tail.drain(..from_tail).as_slice());
+        let (older, newest) = bytes.split_at(excess.saturating_sub(from_tail));
+        self.before_tail.update(older);
+        self.tail.extend_from_slice(newest);
+
+        if let Some((before, magic)) = self.tail.split_last_chunk::<MAGIC_BYTES>()
+            && MAGICS.contains(&magic)
+            && self.second_snapshot.is_none()
+            && rdb_version(&self.header)
+                .is_some_and(|version| self.best_ending(before, version) <= Ending::WithoutChecksum)
+        {
+            self.second_snapshot = Some(self.bytes.saturating_sub(to_u64(MAGIC_BYTES)));
+        }
     }
 
     fn fault(&self, ending: Ending) -> Option<ContentFault> {
@@ -99,16 +140,17 @@ impl Snapshot {
 
 impl Probe for Snapshot {
     fn update(&mut self, bytes: &[u8]) {
-        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        self.header.extend(bytes.iter().take(RDB_HEADER_BYTES.saturating_sub(self.header.len())));
+        // The input is divided wherever a magic may end. One that began in the previous piece ends in the first bytes.
+        let starts = MAGICS.into_iter().flat_map(|magic| memchr::memmem::find_iter(bytes, magic));
+        let mut ends: Vec<usize> = starts.map(|start| start.saturating_add(MAGIC_BYTES)).collect();
+        ends.extend((1..MAGIC_BYTES.min(bytes.len())).chain([bytes.len()]));
+        ends.sort_unstable();
 
-        // The oldest bytes leave the tail first, and only then those that have just arrived.
-        let excess = self.tail.len().saturating_add(bytes.len()).saturating_sub(TAIL_BYTES);
-        let from_tail = excess.min(self.tail.len());
-        self.before_tail.update(self.tail.drain(..from_tail).as_slice());
-        let (older, newest) = bytes.split_at(excess.saturating_sub(from_tail));
-        self.before_tail.update(older);
-        self.tail.extend_from_slice(newest);
+        let mut start = 0;
+        for end in ends {
+            self.push(bytes.get(start..end).unwrap_or_default());
+            start = end;
+        }
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
@@ -119,9 +161,12 @@ impl Probe for Snapshot {
         };
         result.add_fact("version", version.to_string());
 
-        let possible_tails = [Some(self.tail.as_slice()), self.tail_without_transfer_mark()];
-        let best = possible_tails.into_iter().flatten().map(|tail| self.ending(tail, version)).min();
-        result.extend_faults(self.fault(best.unwrap_or(Ending::NoEndMarker)));
+        match self.second_snapshot {
+            Some(offset) => {
+                result.add_fault(&code::REDIS_APPENDED, offset, "a second Redis snapshot follows the first")
+            }
+            None => result.extend_faults(self.fault(self.best_ending(&self.tail, version))),
+        }
         result
     }
 }

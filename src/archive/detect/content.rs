@@ -171,7 +171,9 @@ fn detect_zip(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_
     }
     let may_be_backup = match origin {
         ContentOrigin::Named => true,
-        ContentOrigin::Found => name.promise() != ExpectedContent::Document && !name.is_unrelated(),
+        ContentOrigin::Found => {
+            name.has_zip_suffix() || (name.promise() != ExpectedContent::Document && !name.is_unrelated())
+        }
         ContentOrigin::Member => !has_plain_name,
     };
     (may_be_backup || name.is_zip()).then_some(ContentKind::Zip)

@@ -20,7 +20,7 @@ pub enum ExpectedContent {
     Dump,
     /// SQL, which may be a dump or source code: `uninstall.sql`.
     Sql,
-    /// A file with the suffix `.db`, which many programs use for their own formats.
+    /// A file with the suffix `.db` or `.rdb`, which many programs use for their own formats.
     Database,
     /// Possibly a backup: `settings.bak`, `nightly-backup`, or the content of `nightly.gz`.
     Hint,
@@ -110,6 +110,11 @@ impl<'a> FileName<'a> {
         suffixes.split(|byte| *byte == b'.').any(|suffix| is_one_of(suffix, &["zip"]))
     }
 
+    /// Whether any suffix is `zip`, as in `site.zip.old` or `site.zip.aa`.
+    pub(super) fn has_zip_suffix(self) -> bool {
+        self.name.split(|byte| *byte == b'.').skip(1).any(|suffix| is_one_of(suffix, &["zip"]))
+    }
+
     /// Whether this is the name of a volume or signature file of duplicity. These are tar archives with conventions of
     /// their own.
     pub fn is_duplicity_archive(self) -> bool {
@@ -130,8 +135,11 @@ impl<'a> FileName<'a> {
 }
 
 fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
-    // The suffix `.rdb` alone says nothing, because R and LibreOffice also use it.
-    if is_one_of(name, &["snapshot.db", "dump.rdb"]) || name.starts_with(b"etcd-snapshot") {
+    // zip stores its standard input under this name.
+    if name == b"-" {
+        return ExpectedContent::Hint;
+    }
+    if name.eq_ignore_ascii_case(b"snapshot.db") || name.starts_with(b"etcd-snapshot") {
         return ExpectedContent::Dump;
     }
     let Some((stem, suffix)) = split_suffix(without_rotation(name)) else {
@@ -140,9 +148,9 @@ fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
     match suffix {
         _ if is_one_of(suffix, ARCHIVE_SUFFIXES) => ExpectedContent::Archive,
         _ if is_one_of(suffix, DUMP_SUFFIXES) => ExpectedContent::Dump,
-        _ if is_one_of(suffix, &["sql"]) && (mentions_backup(stem) || is_dated(stem)) => ExpectedContent::Dump,
+        _ if is_one_of(suffix, &["sql", "rdb"]) && (mentions_backup(stem) || is_dated(stem)) => ExpectedContent::Dump,
         _ if is_one_of(suffix, &["sql"]) => ExpectedContent::Sql,
-        _ if is_one_of(suffix, &["db"]) => ExpectedContent::Database,
+        _ if is_one_of(suffix, &["db", "rdb"]) => ExpectedContent::Database,
         _ if is_one_of(suffix, HINT_SUFFIXES) => ExpectedContent::Hint,
         _ if is_one_of(suffix, DOCUMENT_SUFFIXES) => ExpectedContent::Document,
         _ => ExpectedContent::Nothing,

@@ -3,7 +3,7 @@
 use std::io;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Depth, Finding, Limits, Location, escaped};
+use veritar_core::{Depth, Finding, Limits, Location, before_secret, escaped};
 use veritar_envelope::{
     DIAGNOSIS_BYTES, Format, MAX_EMPTY_ARCHIVE_BYTES, all_zeros, describe_unknown, diagnose, diagnose_zero_start,
     find_headers, sniff,
@@ -97,7 +97,7 @@ pub fn detect_non_tar(source: &mut dyn Source) -> io::Result<Option<(&'static Co
         return Ok(None);
     }
 
-    let start = escaped(head.get(..QUOTED_BYTES).unwrap_or(head));
+    let start = escaped(before_secret(head.get(..QUOTED_BYTES).unwrap_or(head)));
     let message = if head.len() < BLOCK_BYTES {
         format!("only {} bytes, starting with \"{start}\"; the smallest tar has {BLOCK_BYTES}", head.len())
     } else {

@@ -11,7 +11,9 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use veritar_audit::JOB_FILES;
-use veritar_core::{ExpectedEncryption, Secret, SecretProvider, decode_text, escaped, escaped_path, shell_quoted};
+use veritar_core::{
+    ExpectedEncryption, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path, shell_quoted,
+};
 use veritar_envelope::{has_age_identity, has_secret_key};
 use veritar_probe::UnlockKey;
 use veritar_verify::document::SecretOptions;
@@ -407,7 +409,8 @@ fn unreadable(what: &str, path: &Path, error: &io::Error) -> CliError {
     let is_list = error.kind() == io::ErrorKind::NotFound && path.as_os_str().as_encoded_bytes().contains(&b':');
     let help =
         if is_list { "; an environment variable can name only one file, so repeat the option for several" } else { "" };
-    CliError::Usage(format!("failed to read {what} {}: {error}{help}", escaped_path(path)))
+    let name = escaped(before_secret(path.as_os_str().as_encoded_bytes()));
+    CliError::Usage(format!("failed to read {what} {name}: {error}{help}"))
 }
 
 /// Returns the path of a systemd credential.

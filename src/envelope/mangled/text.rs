@@ -5,7 +5,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use veritar_core::{code, escaped};
+use veritar_core::{before_secret, code, escaped};
 
 use super::{BLOCK_BYTES, Cause, Format, IsHeader, archive_format, find_headers, other_formats, sniff};
 
@@ -430,7 +430,7 @@ pub(crate) fn quoted_first_line(text: &[u8]) -> String {
 }
 
 fn escaped_start(text: &[u8]) -> String {
-    escaped(text.get(..MAX_QUOTED_BYTES).unwrap_or(text).trim_ascii_end()).to_string()
+    escaped(before_secret(text.get(..MAX_QUOTED_BYTES).unwrap_or(text)).trim_ascii_end()).to_string()
 }
 
 #[cfg(test)]

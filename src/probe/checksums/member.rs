@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use veritar_core::ChecksumAlgorithm;
+use veritar_core::known_size;
 
 use super::algorithm::ChecksumHasher;
 use super::{ChecksumAlgorithms, FileTable};
@@ -72,7 +73,7 @@ impl Probe for MemberProbe {
 
         let mut files = FileTable::default();
         let digests = digests.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
-        files.add(&self.path, Some(self.size), 0, digests);
+        files.add(&self.path, known_size(self.size), 0, digests);
         let mut result = ProbeResult::default();
         result.evidence.push(Evidence::Files(files));
         result

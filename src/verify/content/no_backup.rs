@@ -5,7 +5,7 @@
 use veritar_archive::tar::{BLOCK_BYTES, RawHeader};
 use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, Treatment, treatment};
 use veritar_core::code::{self, Severity};
-use veritar_core::{escaped_short, to_u64};
+use veritar_core::{before_secret, escaped_short, to_u64};
 use veritar_envelope::{MAX_EMPTY_ARCHIVE_BYTES, diagnose};
 use veritar_io::leading_zeros;
 use veritar_probe::ContentFault;
@@ -19,7 +19,7 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
         ContentKind::Empty => "it is empty".to_owned(),
         ContentKind::ErrorMessage | ContentKind::ShortText => {
             let first_line = head.trim_ascii().split(|byte| *byte == b'\n').next().unwrap_or_default();
-            format!("it contains only the text \"{}\"", escaped_short(first_line))
+            format!("it contains only the text \"{}\"", escaped_short(before_secret(first_line)))
         }
         _ => diagnosis().unwrap_or_else(|| "its format is unknown".to_owned()),
     };

@@ -118,7 +118,7 @@ fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind
         }
     }
     // If the first bytes only resembled a layer, the file is a backup only if the decoded content is recognised.
-    let is_confirmed = matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::File(_));
+    let is_confirmed = matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::File(_));
     Ok(if outer == ContentKind::Layer || is_confirmed { role } else { FileKind::Other })
 }
 

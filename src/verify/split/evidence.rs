@@ -66,6 +66,10 @@ impl Head {
         matches!(self.kind, ContentKind::Unknown | ContentKind::Ordinary | ContentKind::PossibleLayer)
     }
 
+    pub(super) fn is_zip(&self) -> bool {
+        self.kind == ContentKind::Zip
+    }
+
     pub(super) fn is_binary(&self) -> bool {
         self.kind == ContentKind::Unknown
     }

@@ -77,8 +77,9 @@ pub(crate) struct SplitArchive {
     unused_file: Option<String>,
     /// Whether the content is a dump or database without layers, in which nothing shows that bytes were lost or added.
     is_single_file: bool,
-    /// Whether the first part begins an archive or a dump.
-    has_known_start: bool,
+    /// Whether the start of the first part cannot show a search that this is a backup. An unknown start is only joined
+    /// if the names suggest a backup. A zip file could be a document, but nobody splits those.
+    has_inconclusive_start: bool,
 }
 
 impl SplitArchive {
@@ -187,7 +188,7 @@ impl SplitArchive {
             possible_start: None,
             unused_file: None,
             is_single_file: head.is_single_file(),
-            has_known_start: head.begins_archive(),
+            has_inconclusive_start: !head.begins_archive() || head.is_zip(),
         }
     }
 
@@ -201,8 +202,7 @@ impl SplitArchive {
 
     /// Whether the names or a missing part show that this is a backup, whatever the first part holds.
     pub(crate) fn is_known_backup(&self) -> bool {
-        // Files with an unknown start are only joined if their names suggest a backup.
-        let is_joined_by_name = !self.has_known_start && self.parts.len() > 1;
+        let is_joined_by_name = self.has_inconclusive_start && self.parts.len() > 1;
         self.has_gap() || is_joined_by_name || FileName::new(self.joined_name.as_bytes()).promise().is_backup()
     }
 

@@ -52,7 +52,10 @@ impl PartName {
         let before_digits = name.trim_end_matches(|symbol: char| symbol.is_ascii_digit());
         let (prefix, alphabet) = if before_digits.len() < name.len() {
             let digits = name.strip_prefix(before_digits)?;
-            (digits.len() == 1 || digits.starts_with('0')).then_some((before_digits, Alphabet::Decimal))?
+            // `zip -s` writes `site.z01`. Its files have headers of their own, so they cannot simply be joined.
+            let is_from_zip = before_digits.ends_with(".z");
+            (!is_from_zip && (digits.len() == 1 || digits.starts_with('0')))
+                .then_some((before_digits, Alphabet::Decimal))?
         } else {
             let (before_letters, _) = name.split_at_checked(name.len().checked_sub(2)?)?;
             (before_letters.trim_end_matches('a'), Alphabet::Letters)

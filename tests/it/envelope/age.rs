@@ -136,11 +136,11 @@ fn check_vector(path: &Path) {
     let accepted: &[&str] = match (values("expect: ").next().unwrap(), name) {
         ("success", _) => &[],
         (_, "scrypt_work_factor_23") => &[code::LIMIT_REACHED.id],
-        (_, "version_unsupported") => &[code::AGE_UNSUPPORTED.id],
-        ("no match", _) => &[code::AGE_SECRET_WRONG.id, code::AGE_SECRET_MISSING.id, code::AGE_UNSUPPORTED.id],
-        ("HMAC failure", _) => &[code::AGE_INTEGRITY.id],
-        ("payload failure", _) => &[code::AGE_INTEGRITY.id, code::AGE_TRUNCATED.id],
-        ("header failure" | "armor failure", _) => &[code::AGE_MALFORMED.id, code::AGE_TRUNCATED.id],
+        (_, "version_unsupported") => &["age/unsupported"],
+        ("no match", _) => &["age/secret-wrong", "age/secret-missing", "age/unsupported"],
+        ("HMAC failure", _) => &["age/integrity"],
+        ("payload failure", _) => &["age/integrity", "age/truncated"],
+        ("header failure" | "armor failure", _) => &["age/malformed", "age/truncated"],
         (other, _) => panic!("{name}: {other}"),
     };
     let found = codes(&report);
@@ -178,7 +178,7 @@ fn files_by_age_are_decrypted() {
             assert_eq!((report.integrity, codes(&report)), (Integrity::Verified, vec![]), "{length}");
 
             let (_, locked) = decrypt(&file, &KnownSecrets::default());
-            assert_eq!((locked.integrity, codes(&locked)), (Integrity::Unchecked, vec![code::AGE_SECRET_MISSING.id]));
+            assert_eq!((locked.integrity, codes(&locked)), (Integrity::Unchecked, vec!["age/secret-missing"]));
         }
     }
 }
@@ -216,11 +216,11 @@ fn some_truncation_is_found_without_a_secret() {
     for length in [30, HEADER_BYTES - 1, HEADER_BYTES, HEADER_BYTES + 15, second_chunk + 1, second_chunk + 16] {
         let (_, report) = decrypt(&file[..length], &KnownSecrets::default());
         assert_eq!(report.integrity, Integrity::Failed, "{length}");
-        assert_eq!(codes(&report).last(), Some(&code::AGE_TRUNCATED.id), "{length}");
+        assert_eq!(codes(&report).last(), Some(&"age/truncated"), "{length}");
     }
     for length in [HEADER_BYTES + 16, second_chunk, second_chunk + 17] {
         let (_, report) = decrypt(&file[..length], &KnownSecrets::default());
-        assert_eq!(codes(&report), [code::AGE_SECRET_MISSING.id], "{length}");
+        assert_eq!(codes(&report), ["age/secret-missing"], "{length}");
     }
 }
 

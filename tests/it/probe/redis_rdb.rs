@@ -99,6 +99,11 @@ fn each_kind_of_damage_has_its_code() {
     changed[15] ^= 1;
     assert_eq!(codes(&probe("dump.rdb", &changed)), ["redis/checksum"]);
     assert_eq!(codes(&probe("dump.rdb", &intact[1..])), ["redis/header"]);
+
+    assert_eq!(probe("dump.rdb", &[&intact[..], b"done\n"].concat()).faults(), []);
+    let appended = probe("dump.rdb", &intact.repeat(2));
+    assert_eq!(codes(&appended), ["redis/second-snapshot"]);
+    assert_eq!(appended.faults()[0].offset, Some(intact.len() as u64));
 }
 
 #[test]

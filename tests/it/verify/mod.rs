@@ -17,6 +17,7 @@ pub mod places;
 mod repair;
 pub mod same_verdict;
 mod several_products;
+mod failed_jobs;
 mod split;
 mod zip_matrix;
 mod verdicts;

@@ -313,12 +313,17 @@ pub fn mydumper() -> Vec<Member> {
 
 /// A snapshot of Redis 5 with one key.
 pub fn redis_snapshot() -> Vec<u8> {
+    redis_snapshot_of_version(9)
+}
+
+/// A snapshot with one key, in this version of the format.
+pub fn redis_snapshot_of_version(version: u16) -> Vec<u8> {
     /// The polynomial of CRC-64/REDIS, with its bits reversed.
     const POLYNOMIAL: u64 = 0x95AC_9329_AC4B_C9B5;
 
-    let content = b"REDIS0009\xFE\x00\x00\x05bread\x03rye\xFF";
+    let content = [format!("REDIS{version:04}").as_bytes(), b"\xFE\x00\x00\x05bread\x03rye\xFF"].concat();
     let mut checksum = 0;
-    for byte in content {
+    for byte in &content {
         checksum ^= u64::from(*byte);
         for _ in 0..8 {
             checksum = (checksum >> 1) ^ if checksum & 1 == 1 { POLYNOMIAL } else { 0 };

@@ -7,7 +7,10 @@ use veritar_verify::Outcome;
 /// Returns the warnings that qualify a successful restore, such as one about a dump that runs shell commands.
 pub(super) fn warnings(outcome: &Outcome) -> impl Iterator<Item = Finding> {
     let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
-    warnings.filter(|warning| !is_unrelated_to_data(warning)).cloned()
+    // A verification does not need the modes and links of a zip file, but a restore does.
+    let lost_metadata = outcome.findings.iter().filter(|finding| *finding.code == code::ZIP_NO_METADATA);
+    let lost_metadata = lost_metadata.map(|note| note.clone().with_severity(Severity::Warning));
+    warnings.filter(|warning| !is_unrelated_to_data(warning)).cloned().chain(lost_metadata)
 }
 
 /// Whether a warning says nothing about the restored data. The extraction decides for itself about unusual members,

@@ -186,7 +186,9 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
             };
             return RowContent::Command(format!("{command} --to restored --salvage"));
         }
-        Some("tar" | "cpio" | "file") => return RowContent::Command(format!("veritar extract {file} --to restored")),
+        Some("tar" | "cpio" | "zip" | "file") => {
+            return RowContent::Command(format!("veritar extract {file} --to restored"));
+        }
         _ if errors.iter().any(lacks_secret) => {
             format!("`veritar verify {file}` with the passphrase or key shows what it contains")
         }

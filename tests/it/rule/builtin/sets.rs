@@ -874,6 +874,9 @@ const CASES: &[Case] = &[
     case(&["redis"], "snapshot", "redis/truncated", |members| {
         each(members, "database.rdb", |snapshot| snapshot.content.as_mut().unwrap().truncate(15));
     }),
+    case(&["redis"], "format-version", "rule/capture-conflict", |members| {
+        add(members, "database.rdb", &databases::redis_snapshot_of_version(10));
+    }),
     case(&["sqlite"], "database", "sqlite/damaged-pages", |members| {
         each(members, "database.sqlite", |database| database.content.as_mut().unwrap()[512..].fill(0));
     }),

@@ -1,0 +1,44 @@
+//! Files that failed jobs leave behind in the formats zip, RDB and age, next to a good backup.
+
+use veritar_testkit::products::databases::redis_snapshot;
+
+use crate::envelope::age::IDENTITY;
+use crate::support::program;
+use crate::support::shell::Shell;
+
+/// Runs `mishap` in a directory `b` that has a good backup, and returns the exit code of `verify` for that directory.
+fn exit_after(mishap: &str) -> i32 {
+    let shell = Shell::new("mkdir b; seq 9000 > numbers; tar -czf b/good.tar.gz numbers; zip -q site.zip numbers");
+    shell.write("good.rdb", &redis_snapshot());
+    shell.ok(mishap);
+    shell.run("veritar verify --allow-unknown b").0
+}
+
+#[test]
+fn a_search_finds_the_remains_of_a_failed_job() {
+    if !program("a_search_finds_the_remains_of_a_failed_job", "zip") {
+        return;
+    }
+    for (mishap, expected) in [
+        ("split -n 3 site.zip b/site.zip.", 0),
+        ("split -n 3 site.zip b/site.zip.; rm b/site.zip.ac", 1),
+        ("split -n 3 site.zip b/site.; rm b/site.ac", 1),
+        ("head -c 900 site.zip > b/site.zip.old", 1),
+        ("seq 99 | zip -q b/numbers.zip -", 0),
+        ("echo 'mysqldump: Got error: 1045: Access denied' | zip -q b/shop.sql.zip -", 1),
+        ("cp good.rdb b/cache-2030-01-01.rdb", 0),
+        ("touch b/cache-2030-01-01.rdb", 1),
+        ("echo 'Could not connect to Redis: Connection refused' | gzip > b/cache.rdb.gz", 1),
+    ] {
+        assert_eq!(exit_after(mishap), expected, "{mishap}");
+    }
+}
+
+#[test]
+fn a_misplaced_identity_is_not_quoted() {
+    let shell = Shell::new(&format!("echo {IDENTITY} > key.age; printf {IDENTITY} > key; tar -cf keys.tar key.age"));
+    for arguments in ["key.age", "key", "keys.tar", &format!("--secret-key {IDENTITY} key.age")] {
+        let (_, out, errors) = shell.run(&format!("veritar verify --verbose {arguments}"));
+        assert!(!(out + &errors).contains(&IDENTITY[15..20]), "{arguments}");
+    }
+}
