@@ -466,7 +466,7 @@ codes! {
         "Decrypt the file with age, as in `age --decrypt --identity KEY FILE | veritar verify -`. Check the exit status of age, too.";
     AGE_MALFORMED = "age/malformed", Error, Fail,
         "the header or armor of an age file is damaged",
-        "age will refuse to decrypt the file.",
+        "The file cannot be decrypted in this form.",
         "Copy the file again from its source, or use another backup.";
     AGE_TRUNCATED = "age/truncated", Error, Fail,
         "age file is truncated",
