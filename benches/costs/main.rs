@@ -12,6 +12,7 @@ mod fit;
 #[path = "../data/shapes.rs"]
 mod shapes;
 #[path = "../data/wrap.rs"]
+#[expect(dead_code, reason = "only the benchmark `peers` uses age and zip")]
 mod wrap;
 
 use std::collections::HashMap;

@@ -39,10 +39,8 @@ pub(crate) enum Wrapper {
     /// OpenPGP with a passphrase.
     Gpg(Gpg),
     /// age with an X25519 identity.
-    #[allow(dead_code, reason = "only one of the two benchmarks uses it")]
     Age,
     /// A zip file with the members of the tar.
-    #[allow(dead_code, reason = "only one of the two benchmarks uses it")]
     Zip,
 }
 
