@@ -463,7 +463,7 @@ codes! {
     AGE_UNSUPPORTED = "age/unsupported", Error, Inconclusive,
         "the file uses a feature of age that is not supported",
         "veritar opens files that are encrypted with a passphrase or for an X25519 or post-quantum recipient. It does not support SSH keys, plugins or other types of recipient.",
-        "Decrypt the file with age, as in `age --decrypt --identity KEY FILE | veritar verify -`. Check the exit status of age, too.";
+        "Decrypt the file with age, as in `age --decrypt --identity KEY FILE | veritar verify -`. Also check the exit status of age.";
     AGE_MALFORMED = "age/malformed", Error, Fail,
         "the header or armor of an age file is damaged",
         "The file cannot be decrypted in this form.",

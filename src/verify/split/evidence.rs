@@ -91,7 +91,7 @@ impl Head {
     }
 }
 
-/// What a file turns out to be if it is read alone.
+/// The result of reading one file without the files after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Alone {
     Complete,

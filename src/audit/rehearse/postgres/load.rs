@@ -72,7 +72,7 @@ pub(super) enum Ending {
     Abnormal(i32),
 }
 
-/// What a client has reported.
+/// The results that were read from the output and the exit code of a client.
 #[derive(Debug, Default)]
 pub(super) struct ClientReport {
     pub(super) ending: Ending,
