@@ -39,7 +39,7 @@ pub(super) fn unlock(
             );
             return Ok(Err(Problem::new(&code::LIMIT_REACHED, 0, message)));
         }
-        return try_passphrases(header, input, secrets, work_factor);
+        return try_passphrases(header, input, secrets, work_factor, || limits.budget().add_work(memory));
     }
     if header.supported_types.is_empty() {
         let message = format!("the file has no recipient of a supported type{}", other_recipients(header));
@@ -48,11 +48,13 @@ pub(super) fn unlock(
     Ok(try_identities(header, input, &secrets.secret_keys()?))
 }
 
+/// Calls `charge` for each key that is derived, because every member of an archive can ask for one.
 fn try_passphrases(
     header: &Header,
     input: &SharedInput,
     secrets: &mut dyn SecretProvider,
     work_factor: u8,
+    charge: impl Fn(),
 ) -> io::Result<Unlocked> {
     let mut known = secrets.passphrases()?.into_iter();
     let mut count = 0_usize;
@@ -70,6 +72,7 @@ fn try_passphrases(
             continue;
         };
 
+        charge();
         let mut identity = age::scrypt::Identity::new(SecretString::from(text));
         // The caller has applied the limit. The crate's own limit would depend on the speed of the machine.
         identity.set_max_work_factor(work_factor);
