@@ -28,6 +28,9 @@ const TEST: &str = "damage_matrix";
 /// The identity that opens the backup which age has encrypted.
 pub(super) const IDENTITY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/parts/age/identity");
 
+/// The column for a zip file with the members of the tar. The damaged header field is the method of the first member.
+const ZIP: &str = "zip";
+
 /// A compression or encryption format, and the program for it.
 struct Wrapper {
     column: &'static str,
@@ -128,6 +131,14 @@ const WRAPPERS: &[Wrapper] = &[
         python: true,
         marks: marks(1, 40, 10),
     },
+    Wrapper {
+        column: ZIP,
+        suffix: "zip",
+        write: Some(&["bsdtar", "-cf", "-", "--format=zip", "@-"]),
+        read: &["unzip", "-tqq"],
+        python: false,
+        marks: marks(0, 8, 10),
+    },
 ];
 
 /// Damage that veritar does not report.
@@ -163,6 +174,12 @@ const UNREPORTED: &[Unreported] = &[
         columns: &["bzip2"],
         letter: '=',
         why: "the field is the block size, changed from 9 to 8; it has no checksum, and the only block fits both",
+    },
+    Unreported {
+        rows: &["zeros appended"],
+        columns: &[ZIP],
+        letter: '=',
+        why: "bsdtar pads a zip file with zeros when it writes to a pipe",
     },
     Unreported {
         rows: &["one bit flipped"],
@@ -285,6 +302,9 @@ fn unwrap(wrapper: &Wrapper, home: &GpgHome, path: &Path) -> (bool, Vec<u8>) {
     if wrapper.read[0] == "gpg" {
         return run(&mut home.decrypt(path), None);
     }
+    if wrapper.column == ZIP {
+        return run(Command::new(wrapper.read[0]).args(&wrapper.read[1..]).arg(path), None);
+    }
     run(Command::new(wrapper.read[0]).args(&wrapper.read[1..]), Some(&std::fs::read(path).unwrap()))
 }
 
@@ -292,6 +312,14 @@ fn message(content: &[u8]) -> Vec<u8> {
     let secret = passphrase();
     let chunks = Chunks::Since2020;
     Message { passphrase: &secret, chunks, mode: b'b', without_check: false, tag: 18, literals: 1 }.encrypt(content)
+}
+
+/// Removes the zeros that bsdtar writes after a zip file if its output is a pipe.
+fn without_padding(mut zip: Vec<u8>) -> Vec<u8> {
+    const END_RECORD_BYTES: usize = 22;
+    let end_record = memchr::memmem::rfind(&zip, b"PK\x05\x06").unwrap();
+    zip.truncate(end_record + END_RECORD_BYTES);
+    zip
 }
 
 /// The undamaged backup in each wrapper whose program is installed.
@@ -303,6 +331,7 @@ fn wrap(tar: &[u8]) -> Vec<(&'static Wrapper, Vec<u8>)> {
             continue;
         }
         let bytes = match (wrapper.write, wrapper.column) {
+            (Some(write), ZIP) => without_padding(run(Command::new(write[0]).args(&write[1..]), Some(tar)).1),
             (Some(write), _) => run(Command::new(write[0]).args(&write[1..]), Some(tar)).1,
             // gpg writes different bytes each time; the corpus has a message that it wrote.
             (None, "OpenPGP, gpg") => std::fs::read(corpus().join("kept/ucp-mke-3.4.5.tar.gpg")).unwrap(),
@@ -315,11 +344,11 @@ fn wrap(tar: &[u8]) -> Vec<(&'static Wrapper, Vec<u8>)> {
     wrapped
 }
 
-/// All archives of the matrix. The boolean says whether a compression or encryption layer was damaged.
+/// All tar archives of the matrix. The boolean says whether a compression or encryption layer was damaged.
 pub(super) fn damaged_archives() -> Vec<(Damaged, bool)> {
     let members = mke();
     let plain = damage::blocks(&members).into_iter().chain(damage::whole(&members));
-    let wrappers = wrap(&pack(&members)).into_iter();
+    let wrappers = wrap(&pack(&members)).into_iter().filter(|(wrapper, _)| wrapper.column != ZIP);
     let wrapped = wrappers.flat_map(|(wrapper, bytes)| damage::wrapped(wrapper.column, &bytes, wrapper.marks));
     plain.map(|damaged| (damaged, false)).chain(wrapped.map(|damaged| (damaged, true))).collect()
 }
@@ -363,20 +392,21 @@ fn python(paths: &[PathBuf]) -> Vec<bool> {
 /// Checks an archive with veritar, and at night with all programs except Python.
 fn check(case: &Case, home: &GpgHome, tar: &[u8], good: &Outcome) -> Cell {
     let outcome = verify_with_all_secrets(&case.path);
+    let by_veritar_alone = Cell {
+        section: case.section,
+        row: case.damaged.row.clone(),
+        column: case.damaged.column.clone(),
+        path: case.path.clone(),
+        own: None,
+        tar: None,
+        bsdtar: None,
+        python: None,
+        check: None,
+        veritar: letter(&outcome, good),
+        is_intact: None,
+    };
     if !is_nightly() {
-        return Cell {
-            section: case.section,
-            row: case.damaged.row.clone(),
-            column: case.damaged.column.clone(),
-            path: case.path.clone(),
-            own: None,
-            tar: None,
-            bsdtar: None,
-            python: None,
-            check: None,
-            veritar: letter(&outcome, good),
-            is_intact: None,
-        };
+        return by_veritar_alone;
     }
     let bytes = &case.damaged.bytes;
     let unwrapped = case.wrapper.map(|wrapper| unwrap(wrapper, home, &case.path));
@@ -385,6 +415,9 @@ fn check(case: &Case, home: &GpgHome, tar: &[u8], good: &Outcome) -> Cell {
     let from_file = |(name, list): (&'static str, &str)| {
         is_installed(name).then(|| run(Command::new(name).args([list, "--file"]).arg(&case.path), None).0)
     };
+    if case.damaged.column == ZIP {
+        return Cell { own: unwrapped.map(|(failed, _)| failed), bsdtar: from_file(list()[1]), ..by_veritar_alone };
+    }
     let zipped = case.damaged.column.starts_with("gzip in");
     let from_pipe = |(name, list): (&'static str, &str)| {
         // GNU tar detects compression in files, but needs the option for a pipe.
@@ -400,17 +433,12 @@ fn check(case: &Case, home: &GpgHome, tar: &[u8], good: &Outcome) -> Cell {
         (from_file(list()[0]), from_file(list()[1]))
     };
     Cell {
-        section: case.section,
-        row: case.damaged.row.clone(),
-        column: case.damaged.column.clone(),
-        path: case.path.clone(),
         own: unwrapped.as_ref().map(|(failed, _)| *failed),
         tar: by_tar,
         bsdtar: by_bsdtar,
-        python: None,
         check: piped.map(|(failed, listing)| failed || !is_complete(&listing)),
-        veritar: letter(&outcome, good),
         is_intact: unwrapped.map(|(_, content)| content == if zipped { gzip(tar) } else { tar.to_vec() }),
+        ..by_veritar_alone
     }
 }
 
@@ -537,11 +565,13 @@ fn share<'a>(cells: impl Iterator<Item = &'a Cell>, detected: Noticed) -> String
 }
 
 fn totals(page: &mut String, cells: &[Cell]) {
+    // The vendor's check does not apply to zip, so the comparison leaves that column out.
+    let cells: Vec<&Cell> = cells.iter().filter(|cell| cell.column != ZIP).collect();
     let silent = |letter| cells.iter().filter(|cell| cell.veritar == letter).count();
-    let passed: Vec<&Cell> = cells.iter().filter(|cell| cell.check == Some(false)).collect();
+    let passed: Vec<&Cell> = cells.iter().copied().filter(|cell| cell.check == Some(false)).collect();
     writeln!(
         page,
-        "The vendor's check passes {} of {} damaged archives. veritar passes {} without reporting the damage: {} have lost no data, \
+        "The vendor's check passes {} of {} damaged tar archives. veritar passes {} without reporting the damage: {} have lost no data, \
          and {} show\nno trace of the change. They are listed at the end of this page.\n",
         passed.len(),
         cells.len(),
@@ -560,7 +590,7 @@ fn totals(page: &mut String, cells: &[Cell]) {
         ("veritar", |cell| Some(matches!(cell.veritar, 'V' | 'n'))),
     ];
     for (name, detected) in programs {
-        let part = |wrapped: bool| cells.iter().filter(move |cell| (cell.section == WRAPPED) == wrapped);
+        let part = |wrapped: bool| cells.iter().copied().filter(move |cell| (cell.section == WRAPPED) == wrapped);
         let (plain, wrapped) = (share(part(false), detected), share(part(true), detected));
         let plain = if plain == "0 of 0" { "" } else { plain.as_str() };
         writeln!(page, "| {name} | {plain} | {wrapped} |").unwrap();
@@ -611,7 +641,8 @@ fn page(cells: &[Cell], silent: &[Unreported]) -> String {
     table(&mut page, &of(WHOLE), "action");
     page.push_str("\n## Damage to a compressed or encrypted tar\n\n");
     page.push_str(
-        "`OpenPGP, gpg` is written by gpg with its defaults, `OpenPGP, Go` by the product, without compression.\n\n",
+        "`OpenPGP, gpg` is written by gpg with its defaults, `OpenPGP, Go` by the product, without compression.\n\
+         `zip` has the members of the tar, and its own program is `unzip -t`. It is not part of the totals.\n\n",
     );
     table(&mut page, &of(WRAPPED), "action and place");
     page.push_str("\n## Damage that veritar does not report, and why\n\n");

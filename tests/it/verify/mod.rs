@@ -19,5 +19,4 @@ pub mod same_verdict;
 mod several_products;
 mod failed_jobs;
 mod split;
-mod zip_matrix;
 mod verdicts;
