@@ -99,7 +99,10 @@ pub use reference_graph::{BrokenReference, ReferenceGraph};
 pub use result::{ContentFault, ExpectedDigest, ProbeResult};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
-pub use sql_dump::{CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName};
+pub use sql_dump::{
+    CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName,
+    has_dump_end_marker,
+};
 pub use sqlite::{DatabaseLog, LogKind, LogReader, SqliteDatabases, TaggedMember};
 
 // Only the tests, benchmarks and fuzz targets use these.

@@ -12,37 +12,13 @@ use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
 use super::cutoff::Cutoff;
+use super::end_marker::EndMarker;
 use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
-
-/// The line with which a program ends a complete dump.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum EndMarker {
-    Database,
-    Cluster,
-    Mysql,
-    MysqlPump,
-    /// A statement that restores a variable. It is the only end marker of phpMyAdmin, and of dumps without comments.
-    Variable(&'static str),
-    Commit,
-}
-
-impl EndMarker {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Database => "-- PostgreSQL database dump complete",
-            Self::Cluster => "-- PostgreSQL database cluster dump complete",
-            Self::Mysql => "-- Dump completed",
-            Self::MysqlPump => "-- Dump end time",
-            Self::Variable(line) => line,
-            Self::Commit => "COMMIT;",
-        }
-    }
-}
 
 /// The variables that dumps by `mysqldump` and phpMyAdmin save at the start, each with the line that restores it.
 const SAVED_VARIABLES: [(&str, &str); 2] = [

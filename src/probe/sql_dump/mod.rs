@@ -17,6 +17,7 @@ mod cutoff;
 mod definitions;
 mod dialect;
 mod dollar_quotes;
+mod end_marker;
 mod lines;
 mod outline;
 mod shell_commands;
@@ -40,6 +41,7 @@ use lines::LineReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
 
+pub use end_marker::has_dump_end_marker;
 pub use outline::{CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName};
 pub(crate) use shell_commands::ShellCommands;
 pub(crate) use utf8::Utf8Check;

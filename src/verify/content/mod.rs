@@ -20,12 +20,13 @@ use std::io;
 use std::sync::Arc;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
-use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, to_u64, to_usize};
+use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
 use veritar_io::zeros;
 use veritar_probe::{CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings};
 use veritar_probe::{damage_probe, database_log_probe};
 
 use crate::document::Database;
+use crate::split::is_part_member;
 use crate::verification::VerifyOptions;
 use feed::Feed;
 use inner_archive::{InnerArchive, InnerOptions, not_read};
@@ -238,6 +239,10 @@ impl<'s> ContentCheck<'s> {
             // Only the size shows whether a snapshot ends with a digest, and where that begins.
             (ContentKind::File(SingleFile::EtcdSnapshot), _) if self.size == UNKNOWN_SIZE => {
                 CheckState::Decided(not_read("its size is unknown in a stream, so save the zip file to a disk first"))
+            }
+            (_, Treatment::Check) if is_part_member(base_name(&self.path), self.size) => {
+                let reason = "it is one part of a split archive; extract the parts, and verify the first";
+                CheckState::Decided(no_backup::not_checked(reason.to_owned()))
             }
             (ContentKind::File(file), Treatment::Check) => CheckState::Probing(damage_probe(file, &input), Some(file)),
             (_, Treatment::Check) => self.open_inner(kind),

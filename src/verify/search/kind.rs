@@ -59,16 +59,9 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
         _ => {}
     }
 
-    let lower_case = name.to_ascii_lowercase();
     // Some programs write an empty object for each directory.
     let is_directory_mark = path.file().is_none() && !name.contains('.') && path.bytes() == Some(0);
-    // Reports of other programs are not archives, and veritar's own reports are only read if the user names them.
-    let is_report = lower_case.ends_with(".json") || is_log(&name);
-    let is_sidecar = records::is_record(path)
-        || name == records::POSTGRES_MANIFEST
-        || par2_base(&lower_case).is_some()
-        || lower_case.ends_with(HOLD_SUFFIX);
-    if is_directory_mark || is_report || is_sidecar {
+    if is_directory_mark || is_named_like_record(path) {
         return Some(FileKind::Record);
     }
     let is_backup = match promise {
@@ -80,6 +73,19 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
         _ => false,
     };
     is_backup.then_some(FileKind::Backup)
+}
+
+/// Whether the name of a file is that of a sidecar file, a report or a log.
+pub(crate) fn is_named_like_record(path: &ArchivePath) -> bool {
+    let name = lossy_name(path);
+    let lower_case = name.to_ascii_lowercase();
+    // Reports of other programs are not archives, and veritar's own reports are only read if the user names them.
+    let is_report = lower_case.ends_with(".json") || is_log(&name);
+    let is_sidecar = records::is_record(path)
+        || name == records::POSTGRES_MANIFEST
+        || par2_base(&lower_case).is_some()
+        || lower_case.ends_with(HOLD_SUFFIX);
+    is_report || is_sidecar
 }
 
 /// Decides the role of a file by its first bytes.

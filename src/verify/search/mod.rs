@@ -20,7 +20,7 @@ use crate::records;
 use crate::split::SplitArchive;
 
 pub use exclusions::Exclusions;
-pub(crate) use kind::{FileKind, kind_by_content, kind_by_name, kind_of};
+pub(crate) use kind::{FileKind, is_named_like_record, kind_by_content, kind_by_name, kind_of};
 pub use kind::{HOLD_SUFFIX, has_archive_suffix};
 
 /// The result of a search for backups, and the state that is needed to continue it.

@@ -11,15 +11,13 @@ use veritar_envelope::Format;
 use veritar_io::ArchivePath;
 
 use super::Part;
-use super::names::Style;
+use super::ends::{TAR_RECORD_BYTES, ends_with_newline};
+use super::names::{PartName, Style};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::options::ReadOptions;
 use crate::reader::walk;
 use crate::verification::{VerifyOptions, verify};
-
-/// tar pads an archive with zeros to a multiple of this size.
-const TAR_RECORD_BYTES: u64 = 10240;
 
 /// The length of the name at the start of a tar header.
 const TAR_NAME_BYTES: usize = 100;
@@ -79,6 +77,10 @@ impl Head {
         matches!(self.kind, ContentKind::File(_) | ContentKind::Script)
     }
 
+    pub(super) fn is_tar(&self) -> bool {
+        self.kind == ContentKind::Tar
+    }
+
     /// Whether the bytes begin a tar or cpio archive that is neither compressed nor encrypted. Each header and each
     /// member of such an archive can look like the start of another archive.
     pub(super) fn is_plain_archive(&self) -> bool {
@@ -107,13 +109,23 @@ enum Alone {
 pub(super) struct Candidates<'a> {
     pub(super) parts: &'a [Part],
     pub(super) style: Style,
+    /// Whether the names say that each file was compressed separately.
+    pub(super) has_layer_per_part: bool,
     /// The start of the concatenation.
     pub(super) head: &'a Head,
 }
 
-impl Candidates<'_> {
+impl<'a> Candidates<'a> {
+    /// `counter` is the name of any of the parts.
+    pub(super) fn new(parts: &'a [Part], counter: &PartName, head: &'a Head) -> Self {
+        Self { parts, style: counter.style(), has_layer_per_part: counter.has_layer_per_part(), head }
+    }
+
     /// Returns the number of files before the first one that begins an archive of its own.
     pub(super) fn count_before_next_archive(&self) -> usize {
+        if self.has_layer_per_part {
+            return self.parts.len();
+        }
         // Nobody numbers complete archives with letters, so the later files need not be read.
         let examined = if self.style == Style::Letters { self.parts.len().min(2) } else { self.parts.len() };
         (1..examined).find(|index| self.begins_own_archive(*index)).unwrap_or(self.parts.len())
@@ -149,9 +161,12 @@ impl Candidates<'_> {
     /// Whether the first file needs the files after it.
     pub(super) fn is_first_incomplete(&self) -> bool {
         let [first, second, ..] = self.parts else { return false };
+        // The layer of the first part is complete in any case, so only its content shows whether more must follow.
+        if self.has_layer_per_part {
+            return verify_alone(&first.path) != Alone::Complete;
+        }
         // These sizes make it unnecessary to decode a large first part twice.
-        let is_round = ROUND_SIZES.iter().any(|unit| first.bytes.is_multiple_of(*unit));
-        let has_chosen_size = second.bytes == first.bytes || (is_round && second.bytes < first.bytes);
+        let has_chosen_size = second.bytes == first.bytes || (is_round_size(first.bytes) && second.bytes < first.bytes);
         if has_chosen_size && self.style != Style::Digit && self.head.kind == ContentKind::Layer {
             return true;
         }
@@ -192,6 +207,11 @@ fn is_separate_from(first: &Part, second: &Part, head: &Head) -> bool {
     has_own_padding || read_alone(&first.path, head) != Alone::EndsBetweenMembers
 }
 
+/// Whether a person may have chosen this size for a part.
+pub(super) fn is_round_size(bytes: u64) -> bool {
+    ROUND_SIZES.iter().any(|unit| bytes.is_multiple_of(*unit))
+}
+
 /// Whether all files but the last have the same size, and the last is not larger. With `--number`, `split` distributes
 /// the remainder of the division over the first parts, or adds it to the last.
 fn has_sizes_of_split(parts: &[Part]) -> bool {
@@ -211,34 +231,41 @@ pub(super) fn short_inner_part(parts: &[Part]) -> Option<&Part> {
     (!is_split_by_lines).then_some(short)
 }
 
-pub(super) fn ends_with_newline(part: &Part) -> bool {
-    let Some(offset) = part.bytes.checked_sub(1) else { return false };
-    let mut last = [0];
-    part.path.read_at().and_then(|file| file.read_inside(offset, &mut last)).is_ok() && last == *b"\n"
-}
-
-/// Reads one file without any secret, to see whether it has a proper end.
-fn read_alone(path: &ArchivePath, head: &Head) -> Alone {
-    let none = HashAlgorithms::NONE;
-    let read = ReadOptions { threads: 1, hashes: none, archive_hashes: none, ..ReadOptions::default() };
-    // Without a location, the file is not compared with sidecar files.
+/// Returns the file at `path` without a location, so that it is not compared with sidecar files.
+fn without_sidecars(path: &ArchivePath) -> Archive {
     let mut file = Archive::of_file(path);
     file.location = None;
-    let secrets = &mut KnownSecrets::default();
+    file
+}
 
+fn without_hashing() -> ReadOptions {
+    let none = HashAlgorithms::NONE;
+    ReadOptions { threads: 1, hashes: none, archive_hashes: none, ..ReadOptions::default() }
+}
+
+/// Verifies one file without any secret, to see whether its content has a proper end.
+fn verify_alone(path: &ArchivePath) -> Alone {
+    let options = VerifyOptions { read: without_hashing(), ..VerifyOptions::default() };
+    match verify(without_sidecars(path), &options, &mut KnownSecrets::default()) {
+        Ok(outcome) => end_shown_by(&outcome.findings),
+        Err(_) => Alone::Unknown,
+    }
+}
+
+/// Reads one file without any secret, to see whether its outermost format has a proper end.
+fn read_alone(path: &ArchivePath, head: &Head) -> Alone {
     // Only the rules check the end of a dump or database.
     if head.is_single_file() {
-        let Ok(outcome) = verify(file, &VerifyOptions { read, ..VerifyOptions::default() }, secrets) else {
-            return Alone::Unknown;
-        };
-        return match end_shown_by(&outcome.findings) {
+        return match verify_alone(path) {
             // Nothing marks the end of SQL by an unknown program.
             Alone::Complete if head.kind == ContentKind::Script => Alone::Unknown,
             alone => alone,
         };
     }
 
-    let Ok(result) = walk(file, SkipAllSink, &read, secrets) else { return Alone::Unknown };
+    let Ok(result) = walk(without_sidecars(path), SkipAllSink, &without_hashing(), &mut KnownSecrets::default()) else {
+        return Alone::Unknown;
+    };
     let outcome = result.settle().outcome;
     match outcome.layers.first() {
         // The lengths of OpenPGP packets show a truncation even without the secret.

@@ -8,16 +8,20 @@
 //!
 //! [`Archive::of`]: crate::Archive::of
 
+mod ends;
 mod evidence;
 mod names;
 mod report;
 mod sidecars;
 
-use veritar_archive::{ExpectedContent, FileName};
+use veritar_archive::FileName;
 use veritar_io::ArchivePath;
 
-use evidence::{Candidates, Head, ends_with_newline, short_inner_part};
+use ends::{PartZero, end_like_dump, ends_with_newline, part_zero_of_tar};
+use evidence::{Candidates, Head, is_round_size, short_inner_part};
 use names::{PartName, Style};
+
+use crate::search::is_named_like_record;
 
 pub use report::PARTS_DETAIL;
 pub(crate) use report::put_missing_parts_first;
@@ -88,34 +92,41 @@ impl SplitArchive {
         Self::with_counter(path).or_else(|| Self::without_counter(path))
     }
 
-    /// Like [`Self::find`], but only for a part whose name ends with a counter.
+    /// Like [`Self::find`], but only for a part whose name has a counter.
     pub(crate) fn with_counter(path: &ArchivePath) -> Option<Self> {
-        let counter = PartName::parse(path.file_name()?)?;
-        let mut parts = files_from(path, &counter)?;
+        let name = path.file_name()?;
+        let counters = [PartName::parse(name), PartName::parse_before_suffix(name)];
+        let archive = counters.iter().flatten().find_map(|counter| Self::starting_at(path, counter))?;
+        // Rotated logs have counters too, and so do the sidecar files of parts.
+        (!is_named_like_record(path)).then_some(archive)
+    }
+
+    /// Returns the archive whose first remaining part is at `path`, and has the name `counter`.
+    fn starting_at(path: &ArchivePath, counter: &PartName) -> Option<Self> {
+        let mut parts = files_from(path, counter)?;
         let (mut head, style) = (Head::of(&parts)?, counter.style());
-        let count = Candidates { parts: &parts, style, head: &head }.count_before_next_archive();
+        let count = Candidates::new(&parts, counter, &head).count_before_next_archive();
         let is_before_archive = count < parts.len();
         if is_before_archive {
             parts.truncate(count);
             head = Head::of(&parts)?;
         }
-        let archive = Self::new(parts, counter.joined_name(), &head);
+        let archive = Self::new(parts, &counter.joined_name(), &head);
 
         // Numbers start at 0 or at 1, so only the content shows whether number 1 is the first part.
         let is_first = counter.value() == 0 || (counter.can_be_first() && head.begins_archive());
         if !is_first {
-            return archive.without_start(&counter, &head);
+            return archive.without_start(counter, &head);
         }
         // Under the name of a backup, unknown content is more likely a damaged start than another kind of file.
-        let is_backup = head.begins_archive() || (suggests_backup(&counter) && style != Style::Digit);
+        let is_backup = head.begins_archive() || (counter.suggests_backup() && style != Style::Digit);
         if !is_backup {
             return None;
         }
 
-        let candidates = Candidates { parts: &archive.parts, style, head: &head };
+        let candidates = Candidates::new(&archive.parts, counter, &head);
         if candidates.is_first_incomplete() {
-            let possible_start = counter.previous().filter(|_| head.is_plain_archive()).map(|name| name.name());
-            return Some(Self { possible_start, ..archive });
+            return Some(archive.with_check_of_part_zero(counter, &head));
         }
         // A first part can also be alone. Letters show that it comes from `split`, and so does a tar without an end.
         let is_lone_part = match style {
@@ -130,7 +141,6 @@ impl SplitArchive {
     pub(crate) fn without_counter(path: &ArchivePath) -> Option<Self> {
         let name = path.file_name().filter(|_| is_cheap_to_search(path))?;
         let second = PartName::possible_seconds(name).find(|second| Part::next_to(path, second).is_some())?;
-        let style = second.style();
         let mut parts = vec![Part::at(path)?];
         parts.extend(later_parts(path, Some(second.clone())));
         let head = Head::of(parts.get(..1)?).filter(Head::begins_archive)?;
@@ -139,8 +149,8 @@ impl SplitArchive {
         if Head::of(parts.get(1..)?)?.is_same_start(&head) {
             return None;
         }
-        parts.truncate(Candidates { parts: &parts, style, head: &head }.count_before_next_archive());
-        if !(Candidates { parts: &parts, style, head: &head }).is_first_incomplete() {
+        parts.truncate(Candidates::new(&parts, &second, &head).count_before_next_archive());
+        if !Candidates::new(&parts, &second, &head).is_first_incomplete() {
             return None;
         }
 
@@ -151,26 +161,48 @@ impl SplitArchive {
         Some(Self::new(parts, name, &head))
     }
 
+    /// Notes whether the parts of a plain archive, which begin with `counter`, may have lost a part before that.
+    fn with_check_of_part_zero(self, counter: &PartName, head: &Head) -> Self {
+        let Some(part_zero) = counter.previous().filter(|_| head.is_plain_archive()) else { return self };
+        let evidence = if head.is_tar() && !self.has_gap() { part_zero_of_tar(&self.parts) } else { PartZero::Unknown };
+        match evidence {
+            PartZero::Lost => Self { missing_start: Some(part_zero.name()), ..self },
+            PartZero::Unknown => Self { possible_start: Some(part_zero.name()), ..self },
+            PartZero::NeverExisted => self,
+        }
+    }
+
     /// Marks the start of the archive as missing. Returns `None` if the files may be something other than later parts.
     fn without_start(self, counter: &PartName, head: &Head) -> Option<Self> {
         let has_equal_parts =
             matches!(self.parts.as_slice(), [first, second, ..] if first.bytes > 0 && first.bytes == second.bytes);
-        let is_part = match counter.style() {
+        // A high counter may be an ordinary suffix, as in `site.tar.gz`.
+        if counter.value() > MAX_GAP && !has_equal_parts {
+            return None;
+        }
+
+        let is_named_like_part = counter.suggests_backup() || counter.mentions_part();
+        let is_part_by_name = match counter.style() {
             // A later part of a plain tar can begin with a header, so its content proves nothing.
-            Style::Letters => has_equal_parts || suggests_backup(counter) || counter.has_default_prefix(),
+            Style::Letters => {
+                let is_binary_series = self.parts.len() > 1 && head.is_binary();
+                has_equal_parts || is_binary_series || is_named_like_part || counter.has_default_prefix()
+            }
             Style::Padded if head.begins_archive() => false,
-            Style::Padded if suggests_backup(counter) => has_equal_parts || head.is_unrecognised(),
-            Style::Padded => counter.has_default_prefix() && (has_equal_parts || head.is_binary()),
+            Style::Padded if counter.suggests_backup() => has_equal_parts || head.is_unrecognised(),
+            Style::Padded if counter.mentions_part() => head.is_binary(),
+            Style::Padded => counter.has_default_prefix(),
             Style::Digit => {
                 // Rotated scripts can have the same size, but they end with a complete line.
                 let is_cut_text = head.is_text() && !self.parts.first().is_some_and(ends_with_newline);
-                suggests_backup(counter) && has_equal_parts && (head.is_unrecognised() || is_cut_text)
+                let is_other_data = head.is_unrecognised() && !head.is_text();
+                counter.suggests_backup() && has_equal_parts && (is_other_data || is_cut_text)
             }
         };
-        // A high counter may be an ordinary suffix, as in `site.tar.gz`.
-        let is_counter = counter.value() <= MAX_GAP || has_equal_parts;
+        // Text that ends like a dump but does not begin like one has lost its start, whatever its name is.
+        let is_part = is_part_by_name || (head.is_text() && end_like_dump(&self.parts));
         let missing_start = Some(counter.previous()?.name());
-        (is_part && is_counter).then_some(Self { missing_start, ..self })
+        is_part.then_some(Self { missing_start, ..self })
     }
 
     fn with_first_part_only(mut self) -> Self {
@@ -222,10 +254,18 @@ impl SplitArchive {
     }
 }
 
-/// Whether the joined name is that of an archive, a dump or a compressed file.
-fn suggests_backup(counter: &PartName) -> bool {
-    let promise = FileName::new(counter.joined_name().as_bytes()).promise();
-    promise.is_backup() || matches!(promise, ExpectedContent::Wrapped | ExpectedContent::Sql)
+/// Whether a member with this `name` and size is almost certainly a part, so that it cannot be complete alone.
+pub(crate) fn is_part_member(name: &[u8], bytes: u64) -> bool {
+    /// The number of counters from `aa` to `az`. Later ones can be ordinary suffixes, as in `site.tar.bz`.
+    const LETTERS: usize = 26;
+
+    let Some(counter) = str::from_utf8(name).ok().and_then(PartName::parse) else { return false };
+    match counter.style() {
+        Style::Letters => counter.value() < LETTERS && counter.suggests_backup(),
+        // A complete tar also has a round size now and then, but it is rarely numbered like a first part.
+        Style::Padded => counter.can_be_first() && counter.suggests_backup() && is_round_size(bytes),
+        Style::Digit => false,
+    }
 }
 
 /// Returns the file at `path` and those whose names follow its `counter`. Returns `None` if an earlier name exists, or
@@ -244,7 +284,7 @@ fn files_from(path: &ArchivePath, counter: &PartName) -> Option<Vec<Part>> {
     }
 
     let later = later_parts(path, counter.next(exists));
-    if later.is_empty() && !suggests_backup(counter) && !counter.has_default_prefix() {
+    if later.is_empty() && !counter.suggests_backup() && !counter.mentions_part() && !counter.has_default_prefix() {
         return None;
     }
     Some(std::iter::once(Part::at(path)?).chain(later).collect())

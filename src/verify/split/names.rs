@@ -1,4 +1,6 @@
-//! Counts in the names that `split` gives to its parts, such as `xaa`, `site.tar.gz.001` and `site.tar.part-ab`.
+//! Counts in the names that `split` gives to its parts, such as `xaa`, `site.tar.gz.001` and `site-ab.part`.
+
+use veritar_archive::{ExpectedContent, FileName};
 
 /// The endings that the second part can have if the first part has no suffix.
 const SECOND_SUFFIXES: [&str; 12] =
@@ -6,6 +8,9 @@ const SECOND_SUFFIXES: [&str; 12] =
 
 /// The characters that can separate a counter from the name of the joined file.
 const SEPARATORS: [char; 3] = ['.', '-', '_'];
+
+/// The words that people put into the names of parts.
+const PART_WORDS: [&str; 3] = ["part", "split", "chunk"];
 
 /// The symbols of a counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,10 +41,31 @@ pub(super) enum Style {
     Digit,
 }
 
-/// A file name that ends with a counter.
+/// The text after the counter, including its dot.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Ending {
+    /// The name ends with the counter.
+    None,
+    /// A suffix that says nothing about the content, as `split --additional-suffix=.part` adds.
+    Neutral(String),
+    /// The suffix of a layer, as in `site.tar.aa.gz`. `split --filter` can compress each part separately.
+    Layer(String),
+}
+
+impl Ending {
+    fn as_str(&self) -> &str {
+        match self {
+            Self::None => "",
+            Self::Neutral(suffix) | Self::Layer(suffix) => suffix,
+        }
+    }
+}
+
+/// A file name with a counter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PartName {
     prefix: String,
+    ending: Ending,
     /// The value of each place of the counter, most significant first.
     places: Vec<usize>,
     alphabet: Alphabet,
@@ -62,7 +88,22 @@ impl PartName {
         };
         let value = |symbol: u8| alphabet.symbols().iter().position(|known| *known == symbol);
         let places = name.strip_prefix(prefix)?.bytes().map(value).collect::<Option<_>>()?;
-        Some(Self { prefix: prefix.to_owned(), places, alphabet })
+        Some(Self { prefix: prefix.to_owned(), ending: Ending::None, places, alphabet })
+    }
+
+    /// Like [`Self::parse`], but for a name in which one more suffix follows the counter.
+    pub(super) fn parse_before_suffix(name: &str) -> Option<Self> {
+        let (stem, suffix) = name.split_at_checked(name.rfind('.')?)?;
+        let counter = Self::parse(stem)?;
+        let ending = match FileName::new(suffix.as_bytes()).promise() {
+            ExpectedContent::Nothing => Ending::Neutral(suffix.to_owned()),
+            // Names such as `site-01.gz` and `site-ad.zip` are given to complete archives.
+            ExpectedContent::Wrapped if counter.style() == Style::Letters && counter.suggests_backup() => {
+                Ending::Layer(suffix.to_owned())
+            }
+            _ => return None,
+        };
+        Some(Self { ending, ..counter })
     }
 
     /// Returns the names that the second part can have if the first part is called `first` and has no suffix.
@@ -72,16 +113,40 @@ impl PartName {
 
     pub(super) fn name(&self) -> String {
         let symbols = self.places.iter().filter_map(|place| self.alphabet.symbols().get(*place));
-        self.prefix.chars().chain(symbols.map(|symbol| char::from(*symbol))).collect()
+        let counter = symbols.map(|symbol| char::from(*symbol));
+        self.prefix.chars().chain(counter).chain(self.ending.as_str().chars()).collect()
     }
 
     /// Returns the name of the joined file: `site.tar` for `site.tar.part-aa`.
-    pub(super) fn joined_name(&self) -> &str {
+    pub(super) fn joined_name(&self) -> String {
         let stem = self.prefix.trim_end_matches(SEPARATORS);
-        match stem.strip_suffix("part").or_else(|| stem.strip_suffix("split")) {
+        let stem = match stem.strip_suffix("part").or_else(|| stem.strip_suffix("split")) {
             Some(rest) if rest.ends_with(SEPARATORS) => rest.trim_end_matches(SEPARATORS),
             _ => stem,
+        };
+        match &self.ending {
+            Ending::Layer(suffix) => format!("{stem}{suffix}"),
+            Ending::None | Ending::Neutral(_) => stem.to_owned(),
         }
+    }
+
+    /// Whether the joined name is that of an archive, a dump or a compressed file.
+    pub(super) fn suggests_backup(&self) -> bool {
+        let promise = FileName::new(self.joined_name().as_bytes()).promise();
+        promise.is_backup() || matches!(promise, ExpectedContent::Wrapped | ExpectedContent::Sql)
+    }
+
+    /// Whether the name calls the file a part, as `site-ab.part` and `chunk_01` do. `film-part01.mp4` does not count,
+    /// because its suffix says that it is a complete file.
+    pub(super) fn mentions_part(&self) -> bool {
+        let text = if self.ending == Ending::None { &self.prefix } else { self.ending.as_str() };
+        let last_word = text.trim_end_matches(SEPARATORS).rsplit(SEPARATORS).next().unwrap_or_default();
+        PART_WORDS.iter().any(|known| last_word.eq_ignore_ascii_case(known))
+    }
+
+    /// Whether each part has a layer of its own, so that each begins like a complete archive.
+    pub(super) fn has_layer_per_part(&self) -> bool {
+        matches!(self.ending, Ending::Layer(_))
     }
 
     /// Whether the prefix is the one that `split` uses by default.
@@ -203,7 +268,7 @@ mod tests {
     fn the_joined_file_has_no_counter() {
         for name in ["a.tgz.aa", "a.tgzaa", "a.tgz.000", "a.tgz.part-aa", "a.tgz.part01", "a.tgz_part_00", "a.tgz.1"] {
             let name = PartName::parse(name).unwrap();
-            assert_eq!((name.joined_name(), name.can_be_first()), ("a.tgz", true));
+            assert_eq!((name.joined_name().as_str(), name.can_be_first()), ("a.tgz", true));
         }
         assert_eq!(["a", "a.tar.2026", "a.Z", "é"].map(PartName::parse), [None, None, None, None]);
     }

@@ -140,7 +140,7 @@ fn check_vector(path: &Path) {
         ("no match", _) => &["age/secret-wrong", "age/secret-missing", "age/unsupported"],
         ("HMAC failure", _) => &["age/integrity"],
         ("payload failure", _) => &["age/integrity", "age/truncated"],
-        ("header failure" | "armor failure", _) => &["age/malformed", "age/truncated"],
+        ("header failure" | "armor failure", _) => &["age/malformed", "age/truncated", "mangled/newlines"],
         (other, _) => panic!("{name}: {other}"),
     };
     let found = codes(&report);

@@ -64,6 +64,8 @@ fn parts_have_the_verdict_of_the_whole_and_each_is_needed() {
         "--numeric-suffixes=1 whole b/NAME.part",
         "whole b/x",
         "whole b/NAME",
+        "--additional-suffix=.part whole b/s-",
+        "-d --additional-suffix=.bin whole b/NAME.",
     ];
     let files = [("s.tar", tar(1)), ("s.tar.gz", gzip(&tar(1))), ("s.tar.gpg", encrypt(&tar(1))), ("s.sql", dump(300))];
     let (shell, mut random) = (Shell::new("true"), Random::new(62));
@@ -75,7 +77,7 @@ fn parts_have_the_verdict_of_the_whole_and_each_is_needed() {
         let whole = only(&shell, &format!("{secret} {name}"));
         assert_eq!(whole["verdict"], "pass", "{whole:#}");
 
-        for naming in namings.iter().skip(by_tier(row * 2, 0)).step_by(by_tier(8, 1)) {
+        for naming in namings.iter().skip(by_tier(row * 3, 0)).step_by(by_tier(8, 1)) {
             // The last part must be longer than the end marker of a tar, because nothing needs that marker.
             let bytes = (content.len() * (22 + random.below(20)) / 100) | 1;
             let bytes = if content.len() % bytes < 1100 { content.len() * 2 / 5 } else { bytes };
@@ -90,13 +92,14 @@ fn parts_have_the_verdict_of_the_whole_and_each_is_needed() {
             assert_eq!(joined["parts"], serde_json::json!(parts), "{command}");
 
             for (index, part) in parts.iter().enumerate() {
-                shell.ok(&format!("mv b/{part} removed"));
+                // The healthy archive keeps the directory from failing only because it has no backup.
+                shell.ok(&format!("mv b/{part} removed; cp {name} b/z-{name}"));
                 let result = report(&shell, &format!("{secret} b"));
                 assert_ne!(result["verdict"], "pass", "without {part} after {command}: {result:#}");
                 if index > 0 && index + 1 < parts.len() {
                     assert_finding(&result["archives"][0], "fail", "volume/part-missing", part);
                 }
-                shell.ok(&format!("mv removed b/{part}"));
+                shell.ok(&format!("mv removed b/{part}; rm b/z-{name}"));
             }
         }
     }
@@ -255,8 +258,60 @@ fn an_audit_sees_one_archive_and_notices_a_changed_part() {
 }
 
 #[test]
-fn a_plain_tar_that_may_have_lost_part_0_gets_a_warning() {
+fn the_padding_of_a_plain_tar_shows_whether_part_0_is_lost() {
     let shell = site();
-    assert_eq!(shell.run("split -d -b 4096 whole.tar b/s.tar. && rm b/s.tar.00").0, 0);
+    shell.ok("mkdir files; tar -xf whole.tar -C files; tar -cf padded.tar -C files a b c d");
+
+    shell.ok("split -d -b 4096 padded.tar b/s.tar.; rm b/s.tar.00");
+    assert_finding(&only(&shell, "b"), "fail", "volume/part-missing", "s.tar.00");
+
+    shell.ok("rm b/*; split --numeric-suffixes=1 -b 4096 padded.tar b/s.tar.");
+    assert_eq!(only(&shell, "--fail-on warning b")["verdict"], "pass");
+
+    // Without padding, both sets look the same.
+    shell.ok("rm b/*; split -d -b 4096 whole.tar b/s.tar.; rm b/s.tar.00");
     assert_finding(&only(&shell, "--fail-on warning b"), "fail", "volume/doubtful", "s.tar.00");
+}
+
+#[test]
+fn the_last_part_of_a_dump_is_recognised_alone() {
+    let shell = site();
+    for (naming, first) in [("-d -a 1 whole.sql b/s.sql.", "s.sql.0"), ("-d whole.sql b/x", "x00")] {
+        shell.ok(&format!("rm -f b/*; cp whole.tar b/a.tar; split -n l/2 {naming}; rm b/{first}"));
+        assert_finding(&archives(&shell, "b")[1], "fail", "volume/part-missing", first);
+    }
+}
+
+#[test]
+fn parts_can_be_compressed_separately() {
+    let shell = site();
+    for kind in ["tar", "sql"] {
+        let whole = only(&shell, &format!("whole.{kind}"));
+        shell.ok(&format!("rm -f b/*; split -b 5001 --filter='gzip > $FILE.gz' whole.{kind} b/s.{kind}."));
+        let joined = only(&shell, "b");
+        assert!(joined["verdict"] == "pass" && joined["entries"] == whole["entries"], "{joined:#}");
+
+        for part in shell.ok("ls b").lines() {
+            shell.ok(&format!("mv b/{part} removed; cp whole.tar b/z.tar"));
+            assert_eq!(report(&shell, "b")["verdict"], "fail", "without {part}");
+            shell.ok(&format!("mv removed b/{part}; rm b/z.tar"));
+        }
+    }
+}
+
+#[test]
+fn other_numbered_files_are_not_parts() {
+    let shell = site();
+    shell.write("random", &Random::new(1).bytes(5000));
+    shell.ok("cp whole.tar.gz b/site-ad.tgz; cd b
+         for name in IMG_01.jpg IMG_02.jpg kebab.png table-ab.dat film-part01.mp4 part.scad; do cp ../random $name; done
+         for number in 1 2; do echo 'SELECT 1;' > setup.sql.$number; done");
+    assert_eq!(only(&shell, "b")["verdict"], "pass");
+}
+
+#[test]
+fn parts_inside_an_archive_are_reported_as_not_checked() {
+    let shell = site();
+    shell.ok("split -n 3 whole.tar.gz b/s.tar.gz.; tar -cf outer.tar b");
+    assert_finding(&only(&shell, "outer.tar"), "pass", "content/not-checked", "split archive");
 }
