@@ -172,11 +172,7 @@ impl<'a> Lines<'a> {
                 self.end = self.start.saturating_add(length).saturating_add(1);
                 Ok(line)
             }
-            Some((_, [b'\r', b'\n', ..])) => {
-                let problem = self.malformed("ends with CR LF, as after a transfer in text mode");
-                // A conversion changes every line, including the first.
-                Err(if self.number == 1 { Problem { code: &code::MANGLED_NEWLINES, ..problem } } else { problem })
-            }
+            Some((_, [b'\r', b'\n', ..])) => Err(self.malformed("ends with CR LF, as after a transfer in text mode")),
             _ => Err(self.malformed("contains a byte that is not printable")),
         }
     }

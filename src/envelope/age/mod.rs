@@ -44,6 +44,12 @@ pub(crate) fn is_age(head: &[u8]) -> bool {
     version.and_then(<[u8]>::first).is_some_and(u8::is_ascii_digit) || armor::is_armored(head)
 }
 
+/// Whether the first line of a binary age file ends with a carriage return, as after a transfer in text mode.
+pub(crate) fn has_converted_header(head: &[u8]) -> bool {
+    let Some(rest) = head.strip_prefix(header::VERSION_PREFIX) else { return false };
+    rest.iter().find(|byte| !byte.is_ascii_digit()) == Some(&b'\r')
+}
+
 /// Opens the age file in `inner`, a layer at `depth`. Only the kind of secret that the file needs is requested from
 /// `secrets`.
 ///

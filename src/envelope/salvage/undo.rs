@@ -11,6 +11,7 @@ use veritar_io::CHUNK_BYTES;
 
 use super::layer::{StrictResult, end_of_intact_data};
 use super::{HEAD_BYTES, SalvageContext, sniff_start};
+use crate::age::has_converted_header;
 use crate::layer_report::Format;
 use crate::mangled::{is_byte_swapped, quoted_first_line, swapped_pairs};
 use crate::openpgp::{is_armored, starts_encrypted_message};
@@ -202,6 +203,10 @@ impl SalvageContext<'_> {
         };
         if format == Format::OpenPgp && is_armored(&restored.bytes) {
             return Ok(false);
+        }
+        // The header of an age file never has a carriage return, so no secret is needed to see the improvement.
+        if format == Format::Age && has_converted_header(&converted.bytes) {
+            return Ok(true);
         }
 
         let removed = converted.bytes.len().saturating_sub(restored.bytes.len());

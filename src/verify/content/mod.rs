@@ -241,8 +241,7 @@ impl<'s> ContentCheck<'s> {
                 CheckState::Decided(not_read("its size is unknown in a stream, so save the zip file to a disk first"))
             }
             (_, Treatment::Check) if is_part_member(base_name(&self.path), self.size) => {
-                let reason = "it is one part of a split archive; extract the parts, and verify the first";
-                CheckState::Decided(no_backup::not_checked(reason.to_owned()))
+                CheckState::Decided(no_backup::split_part())
             }
             (ContentKind::File(file), Treatment::Check) => CheckState::Probing(damage_probe(file, &input), Some(file)),
             (_, Treatment::Check) => self.open_inner(kind),

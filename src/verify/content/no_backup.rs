@@ -33,6 +33,21 @@ pub(super) fn not_checked(reason: String) -> MemberResult {
     by_treatment(Treatment::CannotCheck, || reason)
 }
 
+/// Returns the result for a part of a split archive. It is a warning, because a backup may be missing other parts.
+pub(super) fn split_part() -> MemberResult {
+    let message = "the content was not checked: it is one part of a split archive; extract all parts, and verify the \
+        first";
+    let severity = Some(Severity::Warning);
+    let mut result = MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() };
+    result.set_faults([ContentFault {
+        code: &code::CONTENT_NOT_CHECKED,
+        severity,
+        message: message.into(),
+        offset: None,
+    }]);
+    result
+}
+
 /// Builds the result for a `treatment`, which says whether such a member is ignored, is an error or a warning, or
 /// cannot be checked. `description` completes the message.
 fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> MemberResult {

@@ -212,6 +212,14 @@ pub(super) fn is_round_size(bytes: u64) -> bool {
     ROUND_SIZES.iter().any(|unit| bytes.is_multiple_of(*unit))
 }
 
+/// Whether there are several files, and the size of the first was evidently chosen: the second file has the same size,
+/// or is the smaller rest after a whole number of kilobytes.
+pub(super) fn has_chosen_sizes(parts: &[Part]) -> bool {
+    let [first, second, ..] = parts else { return false };
+    let is_whole_kilobytes = first.bytes.is_multiple_of(1024) || first.bytes.is_multiple_of(1000);
+    second.bytes > 0 && has_sizes_of_split(parts) && (first.bytes.abs_diff(second.bytes) <= 1 || is_whole_kilobytes)
+}
+
 /// Whether all files but the last have the same size, and the last is not larger. With `--number`, `split` distributes
 /// the remainder of the division over the first parts, or adds it to the last.
 fn has_sizes_of_split(parts: &[Part]) -> bool {

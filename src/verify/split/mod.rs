@@ -18,7 +18,7 @@ use veritar_archive::FileName;
 use veritar_io::ArchivePath;
 
 use ends::{PartZero, end_like_dump, ends_with_newline, part_zero_of_tar};
-use evidence::{Candidates, Head, is_round_size, short_inner_part};
+use evidence::{Candidates, Head, has_chosen_sizes, is_round_size, short_inner_part};
 use names::{PartName, Style};
 
 use crate::search::is_named_like_record;
@@ -72,8 +72,8 @@ pub(crate) struct SplitArchive {
     joined_name: String,
     /// The name of the part before the first one that exists, if the start of the archive is missing.
     missing_start: Option<String>,
-    /// The name of part 0, if the parts of a plain tar or cpio begin with number 1. If that part ended between two
-    /// members, the others are a valid archive without it.
+    /// The name of the part before the first one that exists, if nothing shows whether it ever existed. For example,
+    /// the parts of a plain tar are a valid archive without a part 0 that ended between two members.
     possible_start: Option<String>,
     /// The name of a part that is too short, although another follows it.
     short_part: Option<String>,
@@ -95,8 +95,7 @@ impl SplitArchive {
     /// Like [`Self::find`], but only for a part whose name has a counter.
     pub(crate) fn with_counter(path: &ArchivePath) -> Option<Self> {
         let name = path.file_name()?;
-        let counters = [PartName::parse(name), PartName::parse_before_suffix(name)];
-        let archive = counters.iter().flatten().find_map(|counter| Self::starting_at(path, counter))?;
+        let archive = PartName::readings(name).find_map(|counter| Self::starting_at(path, &counter))?;
         // Rotated logs have counters too, and so do the sidecar files of parts.
         (!is_named_like_record(path)).then_some(archive)
     }
@@ -111,7 +110,12 @@ impl SplitArchive {
             parts.truncate(count);
             head = Head::of(&parts)?;
         }
-        let archive = Self::new(parts, &counter.joined_name(), &head);
+        if counter.has_suffix_of_archive() && !are_evidently_parts(&parts, &head) {
+            return None;
+        }
+        let mut archive = Self::new(parts, &counter.joined_name(), &head);
+        // Parts of equal size are compressed to different sizes.
+        archive.short_part.take_if(|_| counter.has_layer_per_part());
 
         // Numbers start at 0 or at 1, so only the content shows whether number 1 is the first part.
         let is_first = counter.value() == 0 || (counter.can_be_first() && head.begins_archive());
@@ -181,6 +185,8 @@ impl SplitArchive {
             return None;
         }
 
+        // Rotated scripts and logs can have the same size, but they end with a complete line.
+        let is_cut_text = head.is_text() && !self.parts.first().is_some_and(ends_with_newline);
         let is_named_like_part = counter.suggests_backup() || counter.mentions_part();
         let is_part_by_name = match counter.style() {
             // A later part of a plain tar can begin with a header, so its content proves nothing.
@@ -193,16 +199,23 @@ impl SplitArchive {
             Style::Padded if counter.mentions_part() => head.is_binary(),
             Style::Padded => counter.has_default_prefix(),
             Style::Digit => {
-                // Rotated scripts can have the same size, but they end with a complete line.
-                let is_cut_text = head.is_text() && !self.parts.first().is_some_and(ends_with_newline);
                 let is_other_data = head.is_unrecognised() && !head.is_text();
                 counter.suggests_backup() && has_equal_parts && (is_other_data || is_cut_text)
             }
         };
         // Text that ends like a dump but does not begin like one has lost its start, whatever its name is.
         let is_part = is_part_by_name || (head.is_text() && end_like_dump(&self.parts));
-        let missing_start = Some(counter.previous()?.name());
-        is_part.then_some(Self { missing_start, ..self })
+        let previous = counter.previous()?.name();
+        if is_part {
+            return Some(Self { missing_start: Some(previous), ..self });
+        }
+
+        // The name says nothing, but the files were evidently cut from something larger. That may have been a backup.
+        let is_unexplained = counter.style() == Style::Padded
+            && counter.value() <= MAX_GAP
+            && has_chosen_sizes(&self.parts)
+            && (head.is_binary() || is_cut_text);
+        is_unexplained.then_some(Self { possible_start: Some(previous), ..self })
     }
 
     fn with_first_part_only(mut self) -> Self {
@@ -254,6 +267,12 @@ impl SplitArchive {
     }
 }
 
+/// Whether files that are named like complete archives can only be explained as parts. `head` is their start.
+fn are_evidently_parts(parts: &[Part], head: &Head) -> bool {
+    let is_complete_dump_alone = parts.len() == 1 && !head.is_text();
+    has_chosen_sizes(parts) || (!is_complete_dump_alone && end_like_dump(parts))
+}
+
 /// Whether a member with this `name` and size is almost certainly a part, so that it cannot be complete alone.
 pub(crate) fn is_part_member(name: &[u8], bytes: u64) -> bool {
     /// The number of counters from `aa` to `az`. Later ones can be ordinary suffixes, as in `site.tar.bz`.
@@ -262,8 +281,11 @@ pub(crate) fn is_part_member(name: &[u8], bytes: u64) -> bool {
     let Some(counter) = str::from_utf8(name).ok().and_then(PartName::parse) else { return false };
     match counter.style() {
         Style::Letters => counter.value() < LETTERS && counter.suggests_backup(),
-        // A complete tar also has a round size now and then, but it is rarely numbered like a first part.
-        Style::Padded => counter.can_be_first() && counter.suggests_backup() && is_round_size(bytes),
+        // Complete archives are sometimes numbered from `01`, but hardly from `00` or `001`.
+        Style::Padded => {
+            let is_counted_like_part = counter.value() == 0 || name.ends_with(b".001") || is_round_size(bytes);
+            counter.can_be_first() && counter.suggests_backup() && is_counted_like_part
+        }
         Style::Digit => false,
     }
 }
@@ -271,6 +293,9 @@ pub(crate) fn is_part_member(name: &[u8], bytes: u64) -> bool {
 /// Returns the file at `path` and those whose names follow its `counter`. Returns `None` if an earlier name exists, or
 /// if nothing suggests that the file is a part.
 fn files_from(path: &ArchivePath, counter: &PartName) -> Option<Vec<Part>> {
+    if counter.has_suffix_of_archive() && !is_cheap_to_search(path) {
+        return None;
+    }
     let exists = |name: &PartName| Part::next_to(path, name).is_some();
     // Most names end with two letters or a number, as `site.tar.gz` does. They must be rejected quickly.
     let is_low = counter.value() <= MAX_GAP;

@@ -9,6 +9,9 @@ const SECOND_SUFFIXES: [&str; 12] =
 /// The characters that can separate a counter from the name of the joined file.
 const SEPARATORS: [char; 3] = ['.', '-', '_'];
 
+/// This many suffixes may follow a counter, as in `site-00.tar.gz.gpg`.
+const MAX_SUFFIXES: usize = 3;
+
 /// The words that people put into the names of parts.
 const PART_WORDS: [&str; 3] = ["part", "split", "chunk"];
 
@@ -50,13 +53,15 @@ enum Ending {
     Neutral(String),
     /// The suffix of a layer, as in `site.tar.aa.gz`. `split --filter` can compress each part separately.
     Layer(String),
+    /// The suffix of the joined archive, as in `site-00.tar.gz`. Most files with such names are complete archives.
+    Content(String),
 }
 
 impl Ending {
     fn as_str(&self) -> &str {
         match self {
             Self::None => "",
-            Self::Neutral(suffix) | Self::Layer(suffix) => suffix,
+            Self::Neutral(suffix) | Self::Layer(suffix) | Self::Content(suffix) => suffix,
         }
     }
 }
@@ -91,16 +96,22 @@ impl PartName {
         Some(Self { prefix: prefix.to_owned(), ending: Ending::None, places, alphabet })
     }
 
-    /// Like [`Self::parse`], but for a name in which one more suffix follows the counter.
-    pub(super) fn parse_before_suffix(name: &str) -> Option<Self> {
-        let (stem, suffix) = name.split_at_checked(name.rfind('.')?)?;
+    /// Returns all ways to find a counter in `name`: at its end, or before one of its last suffixes.
+    pub(super) fn readings(name: &str) -> impl Iterator<Item = Self> {
+        let dots = name.rmatch_indices('.').take(MAX_SUFFIXES);
+        let before_suffixes = dots.filter_map(|(dot, _)| Self::parse_before(name.split_at_checked(dot)?));
+        Self::parse(name).into_iter().chain(before_suffixes)
+    }
+
+    fn parse_before((stem, suffix): (&str, &str)) -> Option<Self> {
         let counter = Self::parse(stem)?;
+        let is_single_suffix = suffix.matches('.').count() == 1;
         let ending = match FileName::new(suffix.as_bytes()).promise() {
-            ExpectedContent::Nothing => Ending::Neutral(suffix.to_owned()),
-            // Names such as `site-01.gz` and `site-ad.zip` are given to complete archives.
+            ExpectedContent::Nothing if is_single_suffix => Ending::Neutral(suffix.to_owned()),
             ExpectedContent::Wrapped if counter.style() == Style::Letters && counter.suggests_backup() => {
                 Ending::Layer(suffix.to_owned())
             }
+            promise if is_promise_of_backup(promise) => Ending::Content(suffix.to_owned()),
             _ => return None,
         };
         Some(Self { ending, ..counter })
@@ -125,15 +136,14 @@ impl PartName {
             _ => stem,
         };
         match &self.ending {
-            Ending::Layer(suffix) => format!("{stem}{suffix}"),
+            Ending::Layer(suffix) | Ending::Content(suffix) => format!("{stem}{suffix}"),
             Ending::None | Ending::Neutral(_) => stem.to_owned(),
         }
     }
 
     /// Whether the joined name is that of an archive, a dump or a compressed file.
     pub(super) fn suggests_backup(&self) -> bool {
-        let promise = FileName::new(self.joined_name().as_bytes()).promise();
-        promise.is_backup() || matches!(promise, ExpectedContent::Wrapped | ExpectedContent::Sql)
+        is_promise_of_backup(FileName::new(self.joined_name().as_bytes()).promise())
     }
 
     /// Whether the name calls the file a part, as `site-ab.part` and `chunk_01` do. `film-part01.mp4` does not count,
@@ -142,6 +152,11 @@ impl PartName {
         let text = if self.ending == Ending::None { &self.prefix } else { self.ending.as_str() };
         let last_word = text.trim_end_matches(SEPARATORS).rsplit(SEPARATORS).next().unwrap_or_default();
         PART_WORDS.iter().any(|known| last_word.eq_ignore_ascii_case(known))
+    }
+
+    /// Whether the name could just as well be that of a complete archive.
+    pub(super) fn has_suffix_of_archive(&self) -> bool {
+        matches!(self.ending, Ending::Content(_))
     }
 
     /// Whether each part has a layer of its own, so that each begins like a complete archive.
@@ -238,6 +253,10 @@ impl PartName {
     fn highest_place(&self) -> usize {
         self.alphabet.symbols().len() - 1
     }
+}
+
+fn is_promise_of_backup(promise: ExpectedContent) -> bool {
+    promise.is_backup() || matches!(promise, ExpectedContent::Wrapped | ExpectedContent::Sql)
 }
 
 #[cfg(test)]

@@ -22,8 +22,8 @@ impl SplitArchive {
         }
         if let Some(name) = &self.possible_start {
             let message = format!(
-                "there is no part {}, and an archive without compression or encryption cannot show whether it is \
-                 missing; check that your numbers start at 1",
+                "there is no part {}, and the other parts do not show whether it is missing; check at which number \
+                 your parts start",
                 escaped(name.as_bytes())
             );
             findings.push(Finding::new(&code::VOLUME_DOUBTFUL, Location::whole(), message));

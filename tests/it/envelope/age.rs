@@ -140,7 +140,7 @@ fn check_vector(path: &Path) {
         ("no match", _) => &["age/secret-wrong", "age/secret-missing", "age/unsupported"],
         ("HMAC failure", _) => &["age/integrity"],
         ("payload failure", _) => &["age/integrity", "age/truncated"],
-        ("header failure" | "armor failure", _) => &["age/malformed", "age/truncated", "mangled/newlines"],
+        ("header failure" | "armor failure", _) => &["age/malformed", "age/truncated"],
         (other, _) => panic!("{name}: {other}"),
     };
     let found = codes(&report);
@@ -344,4 +344,17 @@ fn a_repair_writes_no_unencrypted_copy() {
     assert!(!age.0.path().join("out").exists());
     assert_eq!(age.veritar("extract truncated.age --to out --secret-key identity --salvage").0, 1);
     assert_eq!(fs::read(age.0.path().join("out/first.txt")).unwrap(), b"bread\n");
+}
+
+#[test]
+fn a_transfer_in_text_mode_is_undone_even_without_the_secret() {
+    let Some(age) = Age::new() else { return };
+    let file = age.encrypt(&backup());
+    let lines: Vec<&[u8]> = file.split(|byte| *byte == b'\n').collect();
+    age.write("converted.age", &lines.join(b"\r\n".as_slice()));
+    for (new, secret, expected) in [("proved", "--secret-key identity", 0), ("probable", "", 3)] {
+        let (exit, stdout, _) = age.veritar(format!("repair converted.age --to {new} {secret}").trim_end());
+        assert_eq!(exit, expected, "{stdout}");
+        assert!(fs::read(age.0.path().join(new)).unwrap() == file, "{stdout}");
+    }
 }

@@ -66,6 +66,8 @@ fn parts_have_the_verdict_of_the_whole_and_each_is_needed() {
         "whole b/NAME",
         "--additional-suffix=.part whole b/s-",
         "-d --additional-suffix=.bin whole b/NAME.",
+        "-d --additional-suffix=.NAME whole b/site-",
+        "-d whole b/site.",
     ];
     let files = [("s.tar", tar(1)), ("s.tar.gz", gzip(&tar(1))), ("s.tar.gpg", encrypt(&tar(1))), ("s.sql", dump(300))];
     let (shell, mut random) = (Shell::new("true"), Random::new(62));
@@ -79,9 +81,9 @@ fn parts_have_the_verdict_of_the_whole_and_each_is_needed() {
 
         for naming in namings.iter().skip(by_tier(row * 3, 0)).step_by(by_tier(8, 1)) {
             // The last part must be longer than the end marker of a tar, because nothing needs that marker.
-            let bytes = (content.len() * (22 + random.below(20)) / 100) | 1;
-            let bytes = if content.len() % bytes < 1100 { content.len() * 2 / 5 } else { bytes };
-            let command = format!("split -b {bytes} {}", naming.replace("NAME", name));
+            let bytes = (content.len() * (22 + random.below(10)) / 100) | 1;
+            let bytes = if content.len() % bytes < 1100 { content.len() * 3 / 10 } else { bytes };
+            let command = format!("split -b {bytes} {}", naming.replace(".NAME", &name[1..]).replace("NAME", name));
             let listing = shell.ok(&format!("rm -rf b; mkdir b; {command}; ls b"));
             let parts: Vec<&str> = listing.lines().collect();
 
@@ -130,8 +132,9 @@ fn numbered_complete_archives_keep_their_own_verdicts() {
         assert!(archives.iter().all(|archive| archive["parts"].is_null()), "{script}");
         archives.iter().map(|archive| archive["verdict"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
-    for (kind, counter) in [("tar", "$n"), ("tar", "0$n"), ("tar.gz", "00$n"), ("sql", "$n")] {
-        let copy = format!("cp whole.{kind} b/s.{kind}.{counter}");
+    let names = ["s.KIND.$n", "s.KIND.0$n", "s-2026-12-0$n.KIND"];
+    for (kind, name) in ["tar", "tar.gz", "sql"].into_iter().flat_map(|kind| names.map(|name| (kind, name))) {
+        let copy = format!("cp whole.{kind} b/{}", name.replace("KIND", kind));
         assert_eq!(verdicts(&copy), ["pass"; 3], "{copy}");
         let truncated = format!("{copy}; test $n != 1 || truncate -s 5120 b/*");
         assert_eq!(verdicts(&truncated), ["fail", "pass", "pass"], "{truncated}");
@@ -293,7 +296,9 @@ fn parts_can_be_compressed_separately() {
 
         for part in shell.ok("ls b").lines() {
             shell.ok(&format!("mv b/{part} removed; cp whole.tar b/z.tar"));
-            assert_eq!(report(&shell, "b")["verdict"], "fail", "without {part}");
+            let result = report(&shell, "b");
+            let blames_sizes = result.to_string().contains("volume/doubtful");
+            assert!(result["verdict"] == "fail" && !blames_sizes, "without {part}: {result:#}");
             shell.ok(&format!("mv removed b/{part}; rm b/z.tar"));
         }
     }
@@ -305,6 +310,7 @@ fn other_numbered_files_are_not_parts() {
     shell.write("random", &Random::new(1).bytes(5000));
     shell.ok("cp whole.tar.gz b/site-ad.tgz; cd b
          for name in IMG_01.jpg IMG_02.jpg kebab.png table-ab.dat film-part01.mp4 part.scad; do cp ../random $name; done
+         truncate -s 4321 IMG_01.jpg
          for number in 1 2; do echo 'SELECT 1;' > setup.sql.$number; done");
     assert_eq!(only(&shell, "b")["verdict"], "pass");
 }
@@ -312,6 +318,8 @@ fn other_numbered_files_are_not_parts() {
 #[test]
 fn parts_inside_an_archive_are_reported_as_not_checked() {
     let shell = site();
-    shell.ok("split -n 3 whole.tar.gz b/s.tar.gz.; tar -cf outer.tar b");
-    assert_finding(&only(&shell, "outer.tar"), "pass", "content/not-checked", "split archive");
+    for counters in ["", "-d", "--numeric-suffixes=1 -a 3"] {
+        shell.ok(&format!("rm -f b/*; split -n 3 {counters} whole.tar.gz b/s.tar.gz.; tar -cf outer.tar b"));
+        assert_finding(&only(&shell, "outer.tar"), "pass", "content/not-checked", "split archive");
+    }
 }
