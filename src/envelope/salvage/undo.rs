@@ -178,7 +178,21 @@ impl SalvageContext<'_> {
             }
             candidate = shorter;
         }
-        Ok(best.unwrap_or(input))
+        match best {
+            Some(restored) => self.without_final_return(restored, depth),
+            None => Ok(input),
+        }
+    }
+
+    /// Removes a carriage return at the very end of an age file, if the file is only intact without it. Programs such as
+    /// `sed` also add one to a last line that has no line feed. Other formats mark their end, and see it as trailing text.
+    fn without_final_return(&mut self, restored: Salvaged, depth: Depth) -> io::Result<Salvaged> {
+        if sniff_start(&restored.bytes) != Some(Format::Age) || !restored.bytes.ends_with(b"\r") {
+            return Ok(restored);
+        }
+        let shorter = restored.slice(0..restored.bytes.len().saturating_sub(1));
+        let strict = StrictResult::decode(Format::Age, &shorter, depth, self)?;
+        Ok(if end_of_intact_data(&strict.report).is_some() { shorter } else { restored })
     }
 
     /// Whether `head` starts a layer, an archive or a dump after its bytes are swapped back.

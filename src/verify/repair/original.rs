@@ -9,8 +9,9 @@
 use std::io::{Cursor, Read, Write as _};
 
 use bytes::Bytes;
+use veritar_core::code::OnError;
 use veritar_core::code::{self, Code};
-use veritar_core::{Depth, Limits, Location, to_u64, to_usize};
+use veritar_core::{Depth, Finding, Limits, Location, to_u64, to_usize};
 use veritar_envelope::{
     Alteration, Integrity, Proof, Salvaged, Undone, end_of_intact_data, is_foreign_text, message_key, undo_line_feeds,
 };
@@ -139,6 +140,16 @@ impl<F: NewFile> RepairJob<'_, F> {
                     return Ok(None);
                 }
                 if is_covered_by_checksums(&new) { UndoEvidence::Checksums } else { UndoEvidence::Structure }
+            }
+            (DigestMatch::NotRecorded, Some(new)) => {
+                // The change may have revealed a layer that needs a secret. The user can try again with it.
+                let is_new_obstacle = |finding: &Finding| {
+                    finding.code.on_error == OnError::Inconclusive
+                        && ["age", "openpgp"].contains(&finding.code.area())
+                        && old.damage.iter().all(|known| known.code != finding.code)
+                };
+                self.damage.extend(new.damage.into_iter().filter(is_new_obstacle));
+                return Ok(None);
             }
             _ => return Ok(None),
         };

@@ -347,14 +347,17 @@ fn a_repair_writes_no_unencrypted_copy() {
 }
 
 #[test]
-fn a_transfer_in_text_mode_is_undone_even_without_the_secret() {
+fn a_transfer_in_text_mode_is_undone() {
     let Some(age) = Age::new() else { return };
     let file = age.encrypt(&backup());
     let lines: Vec<&[u8]> = file.split(|byte| *byte == b'\n').collect();
-    age.write("converted.age", &lines.join(b"\r\n".as_slice()));
-    for (new, secret, expected) in [("proved", "--secret-key identity", 0), ("probable", "", 3)] {
-        let (exit, stdout, _) = age.veritar(format!("repair converted.age --to {new} {secret}").trim_end());
-        assert_eq!(exit, expected, "{stdout}");
-        assert!(fs::read(age.0.path().join(new)).unwrap() == file, "{stdout}");
+    let converted = lines.join(b"\r\n".as_slice());
+    for (new, end) in [("from-ftp", ""), ("from-sed", "\r")] {
+        age.write("converted.age", &[&converted, end.as_bytes()].concat());
+        let (exit, stdout, _) = age.veritar(&format!("repair converted.age --to {new}"));
+        assert!(exit == 1 && stdout.contains("age/secret-missing"), "{stdout}");
+
+        let (exit, stdout, _) = age.veritar(&format!("repair converted.age --to {new} --secret-key identity"));
+        assert!(exit == 0 && fs::read(age.0.path().join(new)).unwrap() == file, "{stdout}");
     }
 }
