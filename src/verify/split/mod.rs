@@ -103,6 +103,11 @@ impl SplitArchive {
     /// Returns the archive whose first remaining part is at `path`, and has the name `counter`.
     fn starting_at(path: &ArchivePath, counter: &PartName) -> Option<Self> {
         let mut parts = files_from(path, counter)?;
+        // Reading an object costs a request, which is not spent on files that look like complete archives.
+        let is_object = path.file().is_none();
+        if is_object && counter.has_suffix_of_archive() && !has_chosen_sizes(&parts) {
+            return None;
+        }
         let (mut head, style) = (Head::of(&parts)?, counter.style());
         let count = Candidates::new(&parts, counter, &head).count_before_next_archive();
         let is_before_archive = count < parts.len();

@@ -104,7 +104,8 @@ impl PartName {
     }
 
     fn parse_before((stem, suffix): (&str, &str)) -> Option<Self> {
-        let counter = Self::parse(stem)?;
+        // A single digit before a suffix is usually the end of a version, as in `site-2.0.tar`.
+        let counter = Self::parse(stem).filter(|counter| counter.style() != Style::Digit)?;
         let is_single_suffix = suffix.matches('.').count() == 1;
         let ending = match FileName::new(suffix.as_bytes()).promise() {
             ExpectedContent::Nothing if is_single_suffix => Ending::Neutral(suffix.to_owned()),
