@@ -184,8 +184,9 @@ impl SalvageContext<'_> {
         }
     }
 
-    /// Removes a carriage return at the very end of an age file, if the file is only intact without it. Programs such as
-    /// `sed` also add one to a last line that has no line feed. Other formats mark their end, and see it as trailing text.
+    /// Removes a carriage return at the very end of an age file, if the file is only intact without it. Programs such
+    /// as `sed` also add one to a last line that has no line feed. Other formats mark their end, and see it as trailing
+    /// text.
     fn without_final_return(&mut self, restored: Salvaged, depth: Depth) -> io::Result<Salvaged> {
         if sniff_start(&restored.bytes) != Some(Format::Age) || !restored.bytes.ends_with(b"\r") {
             return Ok(restored);
