@@ -7,6 +7,7 @@
 //! In this file, a *member* is an independent part of a compressed file: a gzip member, an xz stream or a zstd frame.
 
 use std::io;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, Severity};
@@ -36,6 +37,10 @@ pub(crate) const MAX_SHORT_PADDING_BYTES: u64 = 10_240;
 
 /// The start of the cpio formats that Linux reads as an initramfs.
 const INITRAMFS_MAGIC: &[u8] = b"07070";
+
+/// All decompressors share their buffers. An archive can have thousands of small compressed members, and allocating a
+/// buffer takes longer than decoding one of them.
+static OUTPUT_BUFFERS: LazyLock<BufferPool> = LazyLock::new(|| BufferPool::new(CHUNK_BYTES));
 
 /// One compressed format.
 pub(crate) trait Codec: Send {
@@ -79,21 +84,22 @@ pub(crate) fn open<C: Codec + 'static>(
         copied_from: None,
         ended: false,
     };
-    let pool = BufferPool::new(CHUNK_BYTES);
-    Box::new(BufferedSource::new(Decompressor { codec, format, context, pool, output_bytes: 0 }))
+    Box::new(BufferedSource::new(Decompressor { codec, format, context, output_bytes: 0 }))
 }
 
 struct Decompressor<C> {
     codec: C,
     format: Format,
     context: DecoderContext,
-    pool: BufferPool,
     output_bytes: u64,
 }
 
 impl<C: Codec> ChunkStream for Decompressor<C> {
     fn next(&mut self) -> io::Result<Option<Bytes>> {
-        let mut buffer = self.pool.buffer();
+        if self.context.ended {
+            return Ok(None);
+        }
+        let mut buffer = OUTPUT_BUFFERS.buffer();
         let start = self.context.position();
         while !self.context.ended && !buffer.free().is_empty() {
             match self.context.copied_from {

@@ -1,5 +1,6 @@
 //! Decodes deflate for gzip and zip, and computes the length and the CRC-32 of the result.
 
+use std::cell::Cell;
 use std::io;
 
 use flate2::{Crc, Decompress, FlushDecompress, Status};
@@ -8,8 +9,15 @@ use veritar_io::PooledBuffer;
 
 use crate::codec::DecoderContext;
 
+thread_local! {
+    /// The state of the last inflater that this thread has dropped. A new one takes as long to create as a small file
+    /// takes to decode.
+    static SPARE_STATE: Cell<Option<Decompress>> = const { Cell::new(None) };
+}
+
 pub(crate) struct Inflater {
-    inflate: Decompress,
+    /// This is only `None` while the inflater is dropped.
+    inflate: Option<Decompress>,
     crc: Crc,
 }
 
@@ -41,23 +49,35 @@ pub(crate) trait DeflateDecoder: Send {
 
 impl Inflater {
     pub(crate) fn new() -> Self {
-        Self { inflate: Decompress::new(false), crc: Crc::new() }
+        let mut inflate = SPARE_STATE.take().unwrap_or_else(|| Decompress::new(false));
+        inflate.reset(false);
+        Self { inflate: Some(inflate), crc: Crc::new() }
+    }
+}
+
+impl Drop for Inflater {
+    fn drop(&mut self) {
+        // This only fails if the thread is ending, and then no state needs to be kept.
+        let _ = SPARE_STATE.try_with(|spare| spare.set(self.inflate.take()));
     }
 }
 
 impl DeflateDecoder for Inflater {
     fn reset(&mut self) {
-        self.inflate.reset(false);
+        if let Some(inflate) = &mut self.inflate {
+            inflate.reset(false);
+        }
         self.crc.reset();
     }
 
     fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<Inflated> {
+        let Some(inflate) = &mut self.inflate else { return Ok(Inflated::Corrupt) };
         let input = context.buffered()?;
-        let (read_before, written_before) = (self.inflate.total_in(), self.inflate.total_out());
-        let status = self.inflate.decompress(input, output.free(), FlushDecompress::None);
+        let (read_before, written_before) = (inflate.total_in(), inflate.total_out());
+        let status = inflate.decompress(input, output.free(), FlushDecompress::None);
         let is_at_end = input.is_empty();
-        let read = self.inflate.total_in().saturating_sub(read_before);
-        let written = self.inflate.total_out().saturating_sub(written_before);
+        let read = inflate.total_in().saturating_sub(read_before);
+        let written = inflate.total_out().saturating_sub(written_before);
         let written = to_usize(written);
         if let Some(bytes) = output.free().get(..written) {
             self.crc.update(bytes);
@@ -73,7 +93,7 @@ impl DeflateDecoder for Inflater {
     }
 
     fn length(&self) -> u64 {
-        self.inflate.total_out()
+        self.inflate.as_ref().map_or(0, Decompress::total_out)
     }
 
     fn crc(&self) -> u32 {

@@ -3,7 +3,7 @@
 //! ```text
 //! DiagnosedLayer   on close, if the layer is damaged: adds the causes to its report
 //!   ▲ gzip, OpenPGP, …
-//! TracedInput      counts line endings in the first bytes and records runs of zeros in an InputTrace
+//! TracedInput      records the first bytes and runs of zeros in an InputTrace
 //!   ▲ the layer beneath
 //! ```
 //! The trace only sees the layer's input, so it reveals no decrypted data. The search for zeros looks at one byte in
@@ -57,7 +57,7 @@ impl InputTrace {
             // No finding reports damage. The input may still have lost bytes to `curl --data`, which can look like a
             // wrong passphrase or an unsupported feature.
             let has_error = report.findings.iter().any(|finding| finding.severity == Severity::Error);
-            if has_error && let Some(cause) = self.lock().line_endings.diagnose_removed() {
+            if has_error && let Some(cause) = self.lock().line_endings().diagnose_removed() {
                 report.findings.push(Finding::new(cause.code, Location::at(report.depth, 0), cause.message));
             }
             return;
@@ -78,7 +78,8 @@ impl InputTrace {
 
 #[derive(Debug, Default)]
 struct TraceData {
-    line_endings: LineEndingCounts,
+    /// The first [`HEAD_BYTES`] of the input. They are only examined if the layer is damaged.
+    head: Vec<u8>,
     runs: Vec<ZeroRun>,
     /// A run that may continue in the next bytes.
     open_run: Option<ZeroRun>,
@@ -95,12 +96,16 @@ struct ZeroRun {
 
 impl TraceData {
     fn add(&mut self, bytes: &[u8]) {
-        let head_left = to_usize(HEAD_BYTES.saturating_sub(self.line_endings.bytes));
-        if head_left > 0 {
-            self.line_endings.add(bytes.get(..head_left).unwrap_or(bytes));
-        }
+        let head_left = to_usize(HEAD_BYTES).saturating_sub(self.head.len());
+        self.head.extend_from_slice(bytes.get(..head_left).unwrap_or(bytes));
         self.find_zeros(bytes);
         self.end = self.end.saturating_add(to_u64(bytes.len()));
+    }
+
+    fn line_endings(&self) -> LineEndingCounts {
+        let mut counts = LineEndingCounts::default();
+        counts.add(&self.head);
+        counts
     }
 
     /// Finds runs of zeros of at least a sector. Such a run contains the last byte of some sector, so only these bytes
@@ -155,7 +160,7 @@ impl TraceData {
     fn diagnose(&mut self, is_encrypted: bool, damage_offsets: &[u64], depth: Depth) -> Vec<Finding> {
         self.close_run();
         let mut findings = Vec::new();
-        if let Some(cause) = self.line_endings.diagnose() {
+        if let Some(cause) = self.line_endings().diagnose() {
             findings.push(Finding::new(cause.code, Location::at(depth, 0), cause.message));
         }
 

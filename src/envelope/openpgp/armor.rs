@@ -9,11 +9,13 @@
 //! decoded bytes.
 
 use std::io;
+use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use crc_fast::{CrcParams, Digest};
+use memchr::memmem::Finder;
 use veritar_core::{code, to_u64};
 use veritar_io::CHUNK_BYTES;
 
@@ -26,6 +28,8 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The start of the first line of any kind of armor.
 const ANY_BEGIN: &[u8] = b"-----BEGIN PGP ";
+
+static ANY_BEGIN_FINDER: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(ANY_BEGIN));
 
 /// Armor must begin within this many bytes.
 pub(super) const MAX_PREAMBLE_BYTES: usize = 4 << 10;
@@ -56,6 +60,9 @@ pub(super) fn label(head: &[u8]) -> Option<&[u8]> {
 /// The first BEGIN line in `head`, if only text comes before it.
 fn first_begin_line(head: &[u8]) -> Option<&[u8]> {
     let head = head.get(..MAX_PREAMBLE_BYTES).unwrap_or(head);
+    // Every member of an archive is tested, and this search is many times faster than examining each line.
+    ANY_BEGIN_FINDER.find(head)?;
+
     let is_text = |byte: &u8| !matches!(byte, 0..=8 | 14..=26 | 28..=31 | 127);
     let lines = head.split_inclusive(|byte| *byte == b'\n').take_while(|line| line.iter().all(is_text));
     let mut lines = lines.map(|line| line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line).trim_ascii());
