@@ -1,6 +1,6 @@
 //! A compact hash table for the millions of paths and names in an archive.
 //!
-//! Most paths only need to be compared, so the table stores an 80-bit hash in place of each key. The hash functions are
+//! Most paths only need to be compared, so the table stores an 80-bit hash in place of each key. The hash function is
 //! seeded randomly, so nobody can craft a collision. With 16 million keys, one in 10^10 runs has a collision by chance.
 //!
 //! The table uses linear probing, and keeps its slots sorted by hash. The *home slot* of a hash is its value scaled to
@@ -9,7 +9,7 @@
 //! grow by half, so that their hashes are moved less often.
 
 use std::collections::VecDeque;
-use std::hash::{BuildHasher as _, Hash, RandomState};
+use std::hash::{BuildHasher as _, Hash, Hasher as _, RandomState};
 
 /// The minimum number of slots by which the table grows.
 const MIN_ADDED_SLOTS: usize = 64;
@@ -49,7 +49,7 @@ impl<T> Slot<T> {
 /// Maps the hashes of keys to small values. A value should consist of bytes, so that it needs no alignment.
 #[derive(Debug, Default)]
 pub struct HashIndex<T> {
-    hashers: [RandomState; 2],
+    seed: RandomState,
     slots: Vec<Slot<T>>,
     /// The number of slots without the spare ones.
     home_slot_count: usize,
@@ -74,8 +74,12 @@ impl<T: Copy + Default> HashIndex<T> {
 
     /// Hashes a key for use with [`Self::get`] and [`Self::insert`].
     pub fn hash(&self, key: impl Hash) -> KeyHash {
-        let [high, low] = self.hashers.each_ref().map(|hasher| hasher.hash_one(&key));
-        let [first_byte, second_byte, ..] = low.to_ne_bytes();
+        let mut hasher = self.seed.build_hasher();
+        key.hash(&mut hasher);
+        let high = hasher.finish();
+        // One more byte of input gives an independent hash, without a second pass over the key.
+        hasher.write_u8(0);
+        let [first_byte, second_byte, ..] = hasher.finish().to_ne_bytes();
         KeyHash { high: high.max(1).to_ne_bytes(), low: [first_byte, second_byte] }
     }
 

@@ -8,8 +8,10 @@ pub(crate) fn checksum(bytes: &[u8]) -> u32 {
 
 /// Extends the checksum `before`, which covers the preceding data, with `bytes`.
 pub(crate) fn append(before: u32, bytes: &[u8]) -> u32 {
-    // A finished CRC is the inverted internal state, so inverting it again resumes the computation. Creating a `Digest`
-    // only copies constants, which is cheap enough even for small records.
+    if before == 0 {
+        return checksum(bytes);
+    }
+    // A finished CRC is the inverted internal state, so inverting it again resumes the computation.
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, u64::from(!before));
     digest.update(bytes);
     narrow(digest.finalize())

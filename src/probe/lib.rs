@@ -83,7 +83,8 @@ mod text;
 pub use by_content::{damage_probe, database_log_probe, finds_all_damage, is_image_part};
 pub use catalog::{PROBES, find_probe};
 pub use checksums::{
-    ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumComparison, ChecksumHasher, ChecksumReport, member_probe,
+    ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumComparison, ChecksumHasher, ChecksumReport, EarlyFile,
+    member_probe,
 };
 pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};

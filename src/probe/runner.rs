@@ -94,6 +94,11 @@ impl ProbeRunner {
         self.checksums = self.checksums.union(algorithms);
     }
 
+    /// Whether a checksum list has asked for any algorithms so far.
+    pub fn expects_checksums(&self) -> bool {
+        !self.checksums.is_empty()
+    }
+
     /// Whether any probe is running.
     pub fn is_active(&self) -> bool {
         !self.running.is_empty()

@@ -74,6 +74,7 @@ mod evaluator;
 mod expression_set;
 mod extraction;
 mod kind;
+mod leading_bytes;
 mod lookalike;
 mod matcher;
 mod outline;

@@ -3,9 +3,9 @@
 //! Only some rule sets compare checksums, and it can take many members until a rule set recognises the archive. Members
 //! before that point are called *early*. They are recorded just in case, but get less memory.
 
-use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, parent_path, to_usize};
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, known_size, parent_path, to_usize};
 
-use super::{BackupPart, FileContent, FileTable, resolve};
+use super::{BackupPart, EarlyFile, FileContent, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::result::ProbeResult;
 
@@ -47,6 +47,17 @@ impl ArchiveFiles {
             }
         }
         self.enforce_limit();
+    }
+
+    /// Adds a complete file, together with its SHA-256.
+    pub fn add_early_file(&mut self, file: &EarlyFile, sha256: &[u8; 32]) {
+        if !self.is_full {
+            let crc32c = file.crc32c.to_le_bytes();
+            let digests =
+                [(ChecksumAlgorithm::Crc32c, crc32c.as_slice()), (ChecksumAlgorithm::Sha256, sha256.as_slice())];
+            self.members.add(&file.path, known_size(file.size), file.offset, digests);
+            self.enforce_limit();
+        }
     }
 
     /// Adds a member whose content is not compared, such as a link, a directory, or an inner archive that is treated as

@@ -106,8 +106,7 @@ impl<'m> Message<'m> {
 
     /// Adds bytes to the partial block, and hashes that block once it is full. The bytes must fit into it.
     fn add_partial(&mut self, bytes: &[u8]) {
-        let free = self.partial.iter_mut().skip(self.partial_bytes);
-        free.zip(bytes).for_each(|(free, byte)| *free = *byte);
+        self.partial[self.partial_bytes..][..bytes.len()].copy_from_slice(bytes);
         self.partial_bytes += bytes.len();
         if self.partial_bytes == BLOCK_BYTES {
             compress256(&mut self.state, from_ref(&self.partial));

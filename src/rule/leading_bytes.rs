@@ -1,0 +1,84 @@
+//! Finds the bytes with which the names that match a glob can begin. That rejects most names without running the glob.
+
+/// The bytes that are allowed at one position.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ByteSet {
+    Any,
+    /// One bit for each ASCII character.
+    Ascii(u128),
+}
+
+impl ByteSet {
+    pub(crate) fn contains(self, byte: u8) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Ascii(bits) => bits.checked_shr(byte.into()).is_some_and(|bits| bits & 1 == 1),
+        }
+    }
+}
+
+/// Returns a set for each position at the start of `glob`. The list ends at the first construct that is not a letter, a
+/// digit, `?`, or brackets with only letters, digits and ranges of them.
+pub(crate) fn leading_bytes(glob: &str) -> Vec<ByteSet> {
+    let mut sets = Vec::new();
+    let mut rest = glob.as_bytes();
+    while let Some((set, later)) = first_set(rest) {
+        sets.push(set);
+        rest = later;
+    }
+    sets
+}
+
+fn first_set(glob: &[u8]) -> Option<(ByteSet, &[u8])> {
+    match glob {
+        [b'?', rest @ ..] => Some((ByteSet::Any, rest)),
+        [b'[', rest @ ..] => set_in_brackets(rest),
+        [byte, rest @ ..] => Some((ByteSet::Ascii(range_bits(*byte, *byte)?), rest)),
+        [] => None,
+    }
+}
+
+/// Reads the text after an opening bracket.
+fn set_in_brackets(text: &[u8]) -> Option<(ByteSet, &[u8])> {
+    let (mut bits, mut rest) = (0, text);
+    loop {
+        let (first, last, later) = match rest {
+            [b']', later @ ..] if bits != 0 => return Some((ByteSet::Ascii(bits), later)),
+            [first, b'-', last, later @ ..] => (*first, *last, later),
+            [byte, later @ ..] => (*byte, *byte, later),
+            [] => return None,
+        };
+        bits |= range_bits(first, last)?;
+        rest = later;
+    }
+}
+
+/// Returns `None` unless both ends of the range are letters or digits.
+fn range_bits(first: u8, last: u8) -> Option<u128> {
+    let is_simple = first.is_ascii_alphanumeric() && last.is_ascii_alphanumeric();
+    is_simple.then(|| (first..=last).fold(0, |bits, byte| bits | 1 << byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use globset::{Candidate, Glob, GlobSet};
+
+    use super::*;
+
+    #[test]
+    fn no_name_that_globset_accepts_is_rejected() {
+        let atoms = ["a", "?", "*", "[0-9a-f]", "[ab]", "[!a]", "[^a]", "[a-]", "[]a]", "[a-c-e]", "\\a", "-"];
+        let mut rejected = 0;
+        for glob in atoms.iter().flat_map(|first| atoms.map(|second| format!("{first}{second}"))) {
+            let (sets, oracle) = (leading_bytes(&glob), GlobSet::new([Glob::new(&glob).unwrap()]).unwrap());
+            let bytes = *b"abdeg5-]\xc3";
+            for name in bytes.iter().flat_map(|first| bytes.map(|second| [*first, second])) {
+                if sets.iter().zip(name).any(|(allowed, byte)| !allowed.contains(byte)) {
+                    assert!(!oracle.is_match_candidate(&Candidate::from_bytes(&name)), "{glob} {name:?}");
+                    rejected += 1;
+                }
+            }
+        }
+        assert!(rejected > 1000, "{rejected}");
+    }
+}
