@@ -34,7 +34,7 @@ pub(super) fn find_special(bytes: &[u8]) -> Option<usize> {
     }
 }
 
-/// Whether the byte may begin or end a text, a comment or a statement.
+/// Whether the byte may begin or end a text, a comment or a statement, or may end a row.
 fn is_special(byte: u8) -> bool {
-    matches!(byte, b'\'' | b'"' | b'$' | b'*' | b'-' | b'/' | b';' | b'[' | b'\\' | b'`' | b'#')
+    matches!(byte, b')' | b'\'' | b'"' | b'$' | b'*' | b'-' | b'/' | b';' | b'[' | b'\\' | b'`' | b'#')
 }

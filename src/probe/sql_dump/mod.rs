@@ -20,6 +20,7 @@ mod dollar_quotes;
 mod end_marker;
 mod lines;
 mod outline;
+mod plain_rows;
 mod shell_commands;
 mod statements;
 mod stream_finder;

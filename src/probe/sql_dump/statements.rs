@@ -17,6 +17,7 @@ use super::cutoff::Cutoff;
 use super::definitions::DefinitionLines;
 use super::dialect::{Dialect, find_special};
 use super::dollar_quotes::{DollarQuote, TagResult, is_in_name};
+use super::plain_rows::{SingleRowInsert, skip_further_rows};
 use super::stream_finder::StreamFinder;
 use super::tokens::{Token, TokenReader};
 use super::values::{Flaw, StatementValues};
@@ -152,18 +153,8 @@ impl StatementReader {
     pub(super) fn update(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) {
         let mut rest = bytes;
         while !rest.is_empty() {
-            let used = match self.state {
-                State::Code => self.read_code(rest, report),
-                State::Line { is_command } => self.read_line(rest, is_command, report),
-                State::Comment => self.read_comment(rest),
-                State::Quoted { end } => self.read_quoted(rest, end),
-                State::Tag => self.read_tag(rest),
-                State::DollarQuoted => self.read_dollar_quoted(rest),
-                State::Rows => self.read_rows(rest, report),
-                State::Routines { may_end } => self.read_routines(rest, may_end),
-            };
-            self.offset = self.offset.saturating_add(to_u64(used));
-            rest = rest.get(used..).unwrap_or_default();
+            let used = self.read_plain_rows(rest, report).unwrap_or_else(|| self.read_in_state(rest, report));
+            rest = self.advance(rest, used);
         }
     }
 
@@ -210,6 +201,73 @@ impl StatementReader {
     /// If the dump's line ends were converted to CR LF, returns the offset of the first value that this has changed.
     pub(super) fn changed_value(&self) -> Option<u64> {
         self.changed_value
+    }
+
+    /// Reads as many [plain rows](super::plain_rows) as possible, and returns the number of their bytes. Returns `None`
+    /// if `bytes` do not begin with one.
+    fn read_plain_rows(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<usize> {
+        if self.state != State::Code || self.has_crlf || self.tokens.keeps_all_statements() {
+            return None;
+        }
+        if self.statement.is_empty() {
+            return self.read_repeated_inserts(bytes, report);
+        }
+
+        let is_start_complete = self.is_insert && self.statement.len() >= MAX_START_BYTES;
+        let expected = self.values.expected_in_next_row().filter(|_| is_start_complete)?;
+        let (count, rest) = skip_further_rows(bytes, expected, self.dialect);
+        self.values.add_rows(count);
+        (count > 0).then(|| bytes.len().saturating_sub(rest.len()))
+    }
+
+    /// Reads a statement that inserts one row, and skips those after it that differ only in their values. They would be
+    /// reported in the same way, which adds nothing to the result.
+    fn read_repeated_inserts(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<usize> {
+        let statement = bytes.trim_ascii_start();
+        let insert = SingleRowInsert::at_start_of(statement, self.dialect)?;
+        let prefix_end = bytes.len().saturating_sub(statement.len()).saturating_add(insert.prefix.len());
+        let (prefix, after_prefix) = bytes.split_at_checked(prefix_end)?;
+        let mut rest = after_prefix.get(insert.row.len()..)?;
+
+        // The caller advances the offset by the result.
+        let offset = self.offset;
+        self.read_without_skipping(prefix, report);
+        let is_row_outside_quotes = self.state == State::Code;
+        self.read_without_skipping(insert.row, report);
+        self.offset = offset;
+
+        if is_row_outside_quotes && self.state == State::Code && self.statement.is_empty() {
+            rest = insert.skip_repetitions(rest);
+        }
+        Some(bytes.len().saturating_sub(rest.len()))
+    }
+
+    fn read_without_skipping(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) {
+        let mut rest = bytes;
+        while !rest.is_empty() {
+            let used = self.read_in_state(rest, report);
+            rest = self.advance(rest, used);
+        }
+    }
+
+    /// Moves past the `used` bytes at the start of `bytes`, and returns the rest.
+    fn advance<'b>(&mut self, bytes: &'b [u8], used: usize) -> &'b [u8] {
+        self.offset = self.offset.saturating_add(to_u64(used));
+        bytes.get(used..).unwrap_or_default()
+    }
+
+    /// Reads up to the next change of state, and returns the number of bytes consumed.
+    fn read_in_state(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
+        match self.state {
+            State::Code => self.read_code(bytes, report),
+            State::Line { is_command } => self.read_line(bytes, is_command, report),
+            State::Comment => self.read_comment(bytes),
+            State::Quoted { end } => self.read_quoted(bytes, end),
+            State::Tag => self.read_tag(bytes),
+            State::DollarQuoted => self.read_dollar_quoted(bytes),
+            State::Rows => self.read_rows(bytes, report),
+            State::Routines { may_end } => self.read_routines(bytes, may_end),
+        }
     }
 
     fn read_code(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {

@@ -99,6 +99,10 @@ impl TokenReader {
         Self { scope, tokens: Vec::new(), is_in_word: false, is_full: scope == Scope::Nothing }
     }
 
+    pub(super) fn keeps_all_statements(&self) -> bool {
+        self.scope == Scope::AllStatements
+    }
+
     pub(super) fn tokens(&self) -> &[Token] {
         &self.tokens
     }

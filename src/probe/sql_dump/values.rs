@@ -142,7 +142,7 @@ impl StatementValues {
         if !byte.is_ascii_whitespace() {
             self.has_stray_bracket |= byte == b')';
             self.add_to_table_hash(byte);
-            self.recent.rotate_left(1);
+            self.recent.copy_within(1.., 0);
             self.recent[6] = byte.to_ascii_lowercase();
         }
     }
@@ -230,6 +230,19 @@ impl StatementValues {
     /// The number of rows after `VALUES` so far.
     pub(super) fn row_count(&self) -> u64 {
         self.row_count
+    }
+
+    /// If a row has just ended and there is no flaw so far, returns the number of values that the next row must have.
+    pub(super) fn expected_in_next_row(&self) -> Option<u64> {
+        // The first bracket can still turn out to be the list of columns.
+        let is_after_row =
+            self.rows == RowsState::Reading && self.row_count > 1 && self.depth == 0 && self.after_row.is_empty();
+        self.expected.filter(|_| is_after_row && self.flaw.is_none())
+    }
+
+    /// Counts rows that the caller has checked with [`Self::expected_in_next_row`].
+    pub(super) fn add_rows(&mut self, count: u64) {
+        self.row_count = self.row_count.saturating_add(count);
     }
 
     /// The first flaw in the rows so far.
