@@ -2,4 +2,5 @@
 
 mod docs;
 pub mod examples;
+mod instructions;
 mod packaging;
