@@ -629,7 +629,7 @@ codes! {
     TAR_LABEL = "tar/volume-label", Info, Fail,
         "archive has a volume label",
         "The label was written by `tar --label`. It is not a file.",
-        "No action is needed.";
+        "No action is needed if the label has no content. Otherwise, extract the archive with GNU tar, because other programs misread it.";
     TAR_VENDOR_TYPE = "tar/vendor-type", Info, Fail,
         "vendor-specific member type (typeflag)",
         "This type of member is a vendor's own extension of the tar format. Programs that do not know the type skip the member, or extract its content as a regular file.",

@@ -558,7 +558,8 @@ fn generated_changes_get_the_states_that_the_generator_expects() {
         tree.change_files("newer", "newer");
         shell.ok(&tree.script);
 
-        let report = diff(&shell, &format!("a.tar app --since {since} --threads {}", 1 + seed % 3));
+        // The directories of a generated tree can be so alike that veritar asks which of them is meant.
+        let report = diff(&shell, &format!("a.tar app --prefix . --since {since} --threads {}", 1 + seed % 3));
         for state in ["missing", "different", "newer", "uncertain", "unchecked"] {
             let mut found = report.paths(state);
             found.retain(|path| !["missing", "uncertain"].contains(&state) || !path.ends_with('/'));

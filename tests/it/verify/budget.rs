@@ -75,8 +75,8 @@ fn inner_archives_share_the_decompressed_bytes() {
         let decoded_bytes = marks(&outcome) * inner_bytes;
         let allowed_bytes = limits.budget_bytes + limits.ratio * file.len() as u64;
         assert!(decoded_bytes <= allowed_bytes + inner_bytes, "seed {seed}: {decoded_bytes}");
-        // The rule set for images also unpacks and hashes each of these members, in case it is a layer.
-        assert!(3 * decoded_bytes >= limits.budget_bytes, "seed {seed}: {decoded_bytes}");
+        // Two rule sets also unpack each of these members, in case it is a layer of an image or a tablespace.
+        assert!(4 * decoded_bytes >= limits.budget_bytes, "seed {seed}: {decoded_bytes}");
         assert_eq!(marks(&outcome) + refusals(&outcome, "budget-bytes"), 50, "seed {seed}: {:?}", outcome.findings);
     }
 }
