@@ -7,11 +7,13 @@ use std::process::Command;
 use crate::wrap::{BY_PATH, PASSPHRASE_FILE};
 
 /// The command to measure.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Work {
     List,
     /// With these digests of the members, and without a digest of the archive.
     Verify(&'static str),
+    /// With the default options.
+    Defaults,
 }
 
 /// The number of instructions of a run with one thread.
@@ -21,6 +23,7 @@ pub(crate) fn instructions(folder: &Path, work: Work, file: &str) -> Result<u64,
     match work {
         Work::List => command.args(["list", "--format", "names"]),
         Work::Verify(hash) => command.args(["verify", "--rules", BY_PATH, "--hash", hash, "--archive-hash", "none"]),
+        Work::Defaults => command.args(["verify", "--allow-unknown"]),
     };
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("VERITAR_")) {
         command.env_remove(name);

@@ -11,6 +11,8 @@ mod count;
 mod fit;
 #[path = "../data/shapes.rs"]
 mod shapes;
+#[path = "../data/trees.rs"]
+mod trees;
 #[path = "../data/wrap.rs"]
 #[expect(dead_code, reason = "only the benchmark `peers` uses age and zip")]
 mod wrap;
@@ -22,6 +24,7 @@ use std::process::ExitCode;
 
 use count::Work;
 use fit::{Line, Point};
+use trees::Tree;
 use wrap::{Gpg, Wrapper};
 
 /// Number of members of the archives with large members, and with small members.
@@ -53,7 +56,7 @@ fn main() -> ExitCode {
 /// The folder with the archives, and the results so far.
 struct Costs {
     folder: PathBuf,
-    counted: HashMap<(String, &'static str), u64>,
+    counted: HashMap<(String, Work), u64>,
 }
 
 /// A generated archive.
@@ -90,6 +93,7 @@ impl Costs {
             all.push(self.plain(format!("small-{count}.tar"), shapes::small(count).collect())?);
         }
         self.stages(&all)?;
+        self.trees()?;
         self.layers(&large)?;
         std::fs::remove_dir_all(&self.folder)?;
         Ok(())
@@ -119,6 +123,23 @@ impl Costs {
             let line = Line::through(&points).ok_or("the archives are too similar")?;
             let [start, byte, entry] = line.costs[..] else { return Err("no line through bytes and entries".into()) };
             println!("| {name} | {start:.0} | {byte:.2} | {entry:.0} | {:.1} % |", line.worst * 100.0);
+        }
+        println!();
+        Ok(())
+    }
+
+    /// Prints the costs of a run with the default options, per file of each kind of tree.
+    fn trees(&mut self) -> Result<(), Box<dyn Error>> {
+        println!("| default options | start | per file | largest error |\n|---|---|---|---|");
+        for (name, tree) in [("json", Tree::Json), ("notes", Tree::Notes), ("system", Tree::System)] {
+            let mut points = Vec::new();
+            for count in SMALL {
+                let file = format!("{name}-{count}.tar");
+                std::fs::write(self.folder.join(&file), tree.write(Vec::new(), count)?)?;
+                points.push(Point { amounts: vec![count as f64], sum: self.count(Work::Defaults, &file)? });
+            }
+            let line = Line::through(&points).ok_or("the archives are too similar")?;
+            println!("| {name} | {:.0} | {:.0} | {:.1} % |", line.costs[0], line.costs[1], line.worst * 100.0);
         }
         println!();
         Ok(())
@@ -194,7 +215,7 @@ impl Costs {
 
     /// The same work on the same archive is counted once.
     fn count(&mut self, work: Work, name: &str) -> Result<f64, Box<dyn Error>> {
-        let key = (name.to_owned(), if let Work::Verify(hash) = work { hash } else { "list" });
+        let key = (name.to_owned(), work);
         if let Some(&counted) = self.counted.get(&key) {
             return Ok(counted as f64);
         }

@@ -58,17 +58,22 @@ impl Seed {
 
     /// New content for a member.
     pub(crate) fn content(&mut self, bytes: usize) -> Vec<u8> {
-        // The last line may exceed the length, and is then truncated.
-        let mut content = Vec::with_capacity(bytes + 1024);
-        while content.len() < bytes / 2 {
-            self.line(&mut content);
-        }
+        let mut content = self.lines(bytes / 2);
         content.truncate(bytes / 2);
         while content.len() < bytes {
             content.extend_from_slice(&self.next().to_le_bytes());
         }
         content.truncate(bytes);
         content
+    }
+
+    /// Complete lines of a log, with at least this many bytes. Each line is a JSON object.
+    pub(crate) fn lines(&mut self, bytes: usize) -> Vec<u8> {
+        let mut text = Vec::new();
+        while text.len() < bytes {
+            self.line(&mut text);
+        }
+        text
     }
 
     /// Appends a log line with an id, a time and some words.

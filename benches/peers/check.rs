@@ -29,13 +29,14 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
             same(&ours.lines().collect::<Vec<_>>(), &theirs.lines().collect::<Vec<_>>())?;
             report.has(theirs.lines().count())?;
         }
-        Work::Members | Work::MembersAndFile => {
+        Work::Members | Work::MembersAndFile | Work::Defaults | Work::NoRules => {
             let ours = veritar(store, &["list", "--hash", "sha256", "--format", "sha256sum"], row.input).output()?;
             let theirs = mtree(&theirs);
             same(&sha256sum(&String::from_utf8(ours)?), &theirs)?;
             report.has(theirs.len())?;
         }
         Work::TestZip => report.has(theirs.lines().filter(|line| line.trim_start().starts_with("testing:")).count())?,
+        Work::CheckDump => same(&[report.file.as_deref()], &[theirs.split(' ').next()])?,
         Work::BackUp(_) | Work::Extract => {}
     }
     if row.input.is_large() && row.input != Input::Large {
@@ -75,12 +76,19 @@ fn extracted(job: &Job<'_>, store: &Store) -> Result<Vec<String>, Box<dyn Error>
 struct Report {
     entries: u64,
     content: String,
+    /// The SHA-256 of the file, if it was computed.
+    file: Option<String>,
 }
 
 impl Report {
     /// Runs the same command as for the measurement, but with a JSON report. The archive must pass.
     fn of(store: &Store, work: Work, input: Input) -> Result<Self, Box<dyn Error>> {
-        let rules: &[&str] = if work == Work::Judge { &[] } else { &["--rules", BY_PATH] };
+        let rules: &[&str] = match work {
+            Work::Judge | Work::CheckDump => &[],
+            Work::Defaults | Work::TestZip => &["--allow-unknown"],
+            Work::NoRules => &["--rules", "none"],
+            _ => &["--rules", BY_PATH],
+        };
         let hashes: &[&str] = if work == Work::Members { MEMBERS_ALONE } else { &[] };
         let report = veritar(store, &[&["verify", "--format", "json"], rules, hashes].concat(), input).output()?;
         let report: Value = serde_json::from_slice(&report)?;
@@ -93,7 +101,8 @@ impl Report {
         }
         let entries = archive["entries"].as_u64().ok_or("no number of entries")?;
         let content = archive["content"]["sha256"].as_str().ok_or("no content digest")?.to_owned();
-        Ok(Self { entries, content })
+        let file = archive["digests"]["sha256"].as_str().map(str::to_owned);
+        Ok(Self { entries, content, file })
     }
 
     fn has(&self, entries: usize) -> Result<(), Box<dyn Error>> {

@@ -8,6 +8,7 @@
 #[path = "../data/archive.rs"]
 mod archive;
 mod check;
+mod dumps;
 mod framing;
 mod rows;
 mod run;
@@ -16,6 +17,8 @@ mod shapes;
 mod storage;
 mod store;
 mod table;
+#[path = "../data/trees.rs"]
+mod trees;
 mod ucp;
 #[path = "../data/wrap.rs"]
 mod wrap;

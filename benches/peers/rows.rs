@@ -1,7 +1,9 @@
 //! The rows of the table: an archive, a command of veritar, and other programs for the same work.
 
+use crate::dumps::Dump;
 use crate::run::Job;
 use crate::store::{Input, Store};
+use crate::trees::Tree;
 use crate::wrap::{BY_PATH, IDENTITY_FILE, PASSPHRASE_FILE, UNATTENDED};
 
 /// A row of the table.
@@ -23,6 +25,12 @@ pub(crate) enum Work {
     Members,
     /// The same, but veritar also hashes the archive itself.
     MembersAndFile,
+    /// veritar verifies with its default options. The other program only hashes the members.
+    Defaults,
+    /// The same, but without the built-in rule sets.
+    NoRules,
+    /// veritar checks an SQL dump with its default options. The other program only hashes the file.
+    CheckDump,
     /// veritar checks a zip file with its default options, and so hashes it and its members. unzip checks the CRCs.
     TestZip,
     /// veritar checks the archive with the matching built-in rule set and its probes. The other program only decrypts
@@ -56,10 +64,25 @@ const fn row(name: &'static str, input: Input, work: Work, goal: f64) -> Row {
     Row { name, input, work, goal: Some(goal) }
 }
 
+const fn without_goal(name: &'static str, input: Input, work: Work) -> Row {
+    Row { name, input, work, goal: None }
+}
+
 pub(crate) const ROWS: &[Row] = &[
+    row("json", Input::Files(Tree::Json), Work::Defaults, 2.0),
+    without_goal("json-no-rules", Input::Files(Tree::Json), Work::NoRules),
+    row("notes", Input::Files(Tree::Notes), Work::Defaults, 2.0),
+    without_goal("notes-no-rules", Input::Files(Tree::Notes), Work::NoRules),
+    row("system", Input::Files(Tree::System), Work::Defaults, 1.0),
+    without_goal("large", Input::Large, Work::Defaults),
+    without_goal("large-gz", Input::Gzip, Work::Defaults),
+    without_goal("large-gpg", Input::Gpg, Work::Defaults),
+    without_goal("sql-copy", Input::Sql(Dump::Copy), Work::CheckDump),
+    without_goal("sql-inserts", Input::Sql(Dump::Inserts), Work::CheckDump),
+    without_goal("sql-mysql", Input::Sql(Dump::Mysql), Work::CheckDump),
     row("list", Input::Many, Work::Names, 3.0),
     row("plain", Input::Large, Work::Members, 2.2),
-    Row { name: "plain+file", input: Input::Large, work: Work::MembersAndFile, goal: None },
+    without_goal("plain+file", Input::Large, Work::MembersAndFile),
     row("many", Input::Many, Work::Members, 2.5),
     row("gz", Input::Gzip, Work::Members, 1.8),
     row("zst", Input::Zstd, Work::Members, 1.3),
@@ -73,7 +96,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("ucp", Input::Ucp, Work::Judge, 1.5),
     // At most 10 % slower.
     row("backup", Input::Storage, Work::BackUp(Sealed::No), 0.91),
-    Row { name: "backup-cache", input: Input::Storage, work: Work::BackUp(Sealed::NoAndInCache), goal: None },
+    without_goal("backup-cache", Input::Storage, Work::BackUp(Sealed::NoAndInCache)),
     row("backup-gpg", Input::Storage, Work::BackUp(Sealed::Yes), 0.91),
     row("extract", Input::Large, Work::Extract, 1.0),
     row("extract-many", Input::Many, Work::Extract, 1.0),
@@ -97,8 +120,9 @@ impl Row {
             Work::Names => &["list", "--format", "names"],
             Work::Members => &[&["verify", "--rules", BY_PATH], MEMBERS_ALONE].concat(),
             Work::MembersAndFile => &["verify", "--rules", BY_PATH],
-            Work::TestZip => &["verify", "--allow-unknown"],
-            Work::Judge => &["verify"],
+            Work::Defaults | Work::TestZip => &["verify", "--allow-unknown"],
+            Work::NoRules => &["verify", "--rules", "none"],
+            Work::Judge | Work::CheckDump => &["verify"],
             Work::BackUp(sealed) => return back_up(store, sealed),
             Work::Extract => return veritar(store, &["extract", "--to", EXTRACTED], self.input).into_folder(EXTRACTED),
         };
@@ -109,11 +133,12 @@ impl Row {
     pub(crate) fn peers<'a>(&self, store: &'a Store) -> Vec<Job<'a>> {
         let file = self.input.file();
         let from = if self.input.is_encrypted() { "@-".to_owned() } else { format!("@{file}") };
-        let mtree = ["bsdtar", "-cf", "-", "--format=mtree", "--options=mtree:sha256", &from];
+        let mtree = |from| vec!["bsdtar", "-cf", "-", "--format=mtree", "--options=mtree:sha256", from];
         let lines: Vec<Vec<&str>> = match self.work {
             Work::BackUp(sealed) => return vec![pack(store, sealed)],
             Work::Names => vec![vec!["tar", "-tf", file], vec!["bsdtar", "-tf", file]],
-            Work::Members | Work::MembersAndFile => vec![mtree.to_vec()],
+            Work::Members | Work::MembersAndFile | Work::Defaults | Work::NoRules => vec![mtree(&from)],
+            Work::CheckDump => vec![vec!["openssl", "sha256", "-r", file]],
             Work::TestZip => vec![vec!["unzip", "-t", file]],
             Work::Judge => vec![vec!["tar", "-t"]],
             Work::Extract => {
@@ -121,7 +146,7 @@ impl Row {
                 ["tar", "bsdtar"].map(|program| vec![program, "-xpf", archive, "-C", EXTRACTED]).to_vec()
             }
         };
-        lines
+        let mut jobs: Vec<Job<'a>> = lines
             .into_iter()
             .map(|line| {
                 let mut job = Job::new(store);
@@ -130,7 +155,13 @@ impl Row {
                 }
                 if self.input.is_encrypted() { job.pipe(&decrypt(self.input)).pipe(&line) } else { job.pipe(&line) }
             })
-            .collect()
+            .collect();
+
+        // igzip inflates faster than bsdtar does, and runs on the other core.
+        if self.input == Input::Gzip && self.work != Work::Extract {
+            jobs.push(Job::new(store).pipe(&["igzip", "-dc", file]).pipe(&mtree("@-")));
+        }
+        jobs
     }
 }
 

@@ -8,9 +8,11 @@ use std::path::{Path, PathBuf};
 use sha2::{Digest as _, Sha256};
 
 use crate::archive;
+use crate::dumps::Dump;
 use crate::framing;
 use crate::shapes;
 use crate::storage;
+use crate::trees::Tree;
 use crate::ucp;
 use crate::wrap::{self, Gpg, Wrapper};
 
@@ -24,6 +26,7 @@ pub(crate) struct Scale {
     large: u64,
     many: u64,
     database_bytes: usize,
+    dump_rows: u64,
     /// See [`Gpg`].
     octets: u32,
     /// SHA-256 of `large.tar` and `many.tar`. If they change, all archives are generated again.
@@ -35,6 +38,7 @@ pub(crate) const FULL: Scale = Scale {
     large: 4_000,
     many: 200_000,
     database_bytes: 6 << 20,
+    dump_rows: 3_000_000,
     octets: MAX_OCTETS,
     digests: [
         "ffc6654e2212fc5e206b04cf34c084954c039450d32b841accada5f83e2e070c",
@@ -47,6 +51,7 @@ pub(crate) const TINY: Scale = Scale {
     large: 12,
     many: 300,
     database_bytes: 100 << 10,
+    dump_rows: 1_000,
     octets: 1 << 20,
     digests: [
         "b0c27bb6c0dc60f68ce5cf078a12537b7574d938e1ec0fec63f2ec6fbd2f31b7",
@@ -78,6 +83,10 @@ pub(crate) enum Input {
     Ucp,
     /// A folder with registry storage; the blobs are the members of `large.tar`.
     Storage,
+    /// A plain tar with many files.
+    Files(Tree),
+    /// An SQL dump that is neither compressed nor in an archive.
+    Sql(Dump),
 }
 
 impl Input {
@@ -96,6 +105,12 @@ impl Input {
             Self::Zip => "large.zip",
             Self::Ucp => "ucp.tar.gpg",
             Self::Storage => "storage",
+            Self::Files(Tree::Json) => "json.tar",
+            Self::Files(Tree::Notes) => "notes.tar",
+            Self::Files(Tree::System) => "system.tar",
+            Self::Sql(Dump::Copy) => "copy.sql",
+            Self::Sql(Dump::Inserts) => "inserts.sql",
+            Self::Sql(Dump::Mysql) => "mysql.sql",
         }
     }
 
@@ -103,7 +118,7 @@ impl Input {
     fn wrapper(self, octets: u32) -> Option<Wrapper> {
         let gpg = |deflated, piped| Some(Wrapper::Gpg(Gpg { deflated, piped, octets }));
         match self {
-            Self::Large | Self::Many | Self::GoLengths | Self::Storage => None,
+            Self::Large | Self::Many | Self::GoLengths | Self::Storage | Self::Files(_) | Self::Sql(_) => None,
             Self::Gzip => Some(Wrapper::Gzip),
             Self::Zstd => Some(Wrapper::Zstd),
             Self::Xz => Some(Wrapper::Xz),
@@ -117,7 +132,7 @@ impl Input {
 
     /// Whether the archive has the members of `large.tar`.
     pub(crate) fn is_large(self) -> bool {
-        !matches!(self, Self::Many | Self::Ucp | Self::Storage)
+        !matches!(self, Self::Many | Self::Ucp | Self::Storage | Self::Files(_) | Self::Sql(_))
     }
 
     pub(crate) fn is_encrypted(self) -> bool {
@@ -159,13 +174,21 @@ impl Store {
         Ok(())
     }
 
+    fn file_count(&self, tree: Tree) -> u64 {
+        match tree {
+            Tree::Json => self.scale.many,
+            Tree::Notes => self.scale.many / 2,
+            Tree::System => self.scale.many * 31 / 100,
+        }
+    }
+
     /// Generates an input and those that it is derived from, unless they exist.
     pub(crate) fn make(&self, input: Input) -> Result<(), Box<dyn Error>> {
         if self.folder.join(input.file()).exists() {
             return Ok(());
         }
         match input {
-            Input::Large | Input::Many | Input::Storage => {}
+            Input::Large | Input::Many | Input::Storage | Input::Files(_) | Input::Sql(_) => {}
             Input::GoLengths => self.make(Input::OneLength)?,
             Input::Ucp => {
                 let backup = ucp::backup(&self.folder, self.scale.database_bytes)?;
@@ -181,6 +204,14 @@ impl Store {
             (_, Some(wrapper)) => wrapper.wrap(&self.folder, Input::Large.file(), &part)?,
             (Input::GoLengths, _) => framing::reframe(&self.folder.join(Input::OneLength.file()), &to)?,
             (Input::Storage, _) => storage::write(&to, shapes::large(self.scale.large))?,
+            (Input::Files(tree), _) => {
+                tree.write(BufWriter::new(File::create(&to)?), self.file_count(tree))?.flush()?
+            }
+            (Input::Sql(dump), _) => {
+                let mut file = BufWriter::new(File::create(&to)?);
+                dump.write(&mut file, self.scale.dump_rows)?;
+                file.flush()?;
+            }
             (Input::Many, _) => plain(&to, shapes::small(self.scale.many), self.scale.digests[1])?,
             _ => plain(&to, shapes::large(self.scale.large), self.scale.digests[0])?,
         }
