@@ -453,7 +453,8 @@ impl GeneratedTree {
         self.expected.insert(path.to_owned(), state);
     }
 
-    fn archive_with_exclusions(&mut self) {
+    /// Returns the option that `diff` needs to find the directory in the archive.
+    fn archive_with_exclusions(&mut self) -> &'static str {
         let mut excluded = Vec::new();
         if let Some((directory, files)) = self.take_directory() {
             self.expected.extend(files.into_iter().map(|path| (path, "missing")));
@@ -466,12 +467,14 @@ impl GeneratedTree {
         }
 
         let format = ["gnu", "posix", "ustar"][self.random.below(3)];
-        let operands = ["app", "-C app .", "$PWD/app"][self.random.below(3)];
+        // Without the name `app`, what is left after the exclusions can match each subdirectory equally well.
+        let (operands, prefix) = [("app", ""), ("-C app .", "--prefix ."), ("$PWD/app", "")][self.random.below(3)];
         let options: String =
             excluded.iter().map(|path| format!(" --exclude {}", path.rsplit('/').next().unwrap())).collect();
         self.script += &format!("tar --format {format} -cf a.tar{options} {operands}\n");
         self.archived = self.paths("same").iter().map(|path| format!("app/{path}")).collect();
         self.excluded = excluded;
+        prefix
     }
 
     /// Changes some of what was excluded together with its parent, so that the timestamps no longer show its age.
@@ -547,7 +550,7 @@ fn generated_changes_get_the_states_that_the_generator_expects() {
     }
     for seed in 0..by_tier(12, 500) {
         let mut tree = GeneratedTree::new(seed);
-        tree.archive_with_exclusions();
+        let prefix = tree.archive_with_exclusions();
         // The start that veritar is told comes after these changes, so the archive should have them.
         tree.change_files("different", "missing");
         let shell = Shell::new(&std::mem::take(&mut tree.script));
@@ -558,8 +561,7 @@ fn generated_changes_get_the_states_that_the_generator_expects() {
         tree.change_files("newer", "newer");
         shell.ok(&tree.script);
 
-        // The directories of a generated tree can be so alike that veritar asks which of them is meant.
-        let report = diff(&shell, &format!("a.tar app --prefix . --since {since} --threads {}", 1 + seed % 3));
+        let report = diff(&shell, &format!("a.tar app {prefix} --since {since} --threads {}", 1 + seed % 3));
         for state in ["missing", "different", "newer", "uncertain", "unchecked"] {
             let mut found = report.paths(state);
             found.retain(|path| !["missing", "uncertain"].contains(&state) || !path.ends_with('/'));
