@@ -183,7 +183,8 @@ fn split_suffix(name: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 fn is_one_of(suffix: &[u8], known: &[&str]) -> bool {
-    known.iter().any(|known| suffix.eq_ignore_ascii_case(known.as_bytes()))
+    // Every member is tested against most lists. Comparing the lengths first avoids nearly all calls.
+    known.iter().any(|known| known.len() == suffix.len() && suffix.eq_ignore_ascii_case(known.as_bytes()))
 }
 
 fn is_log(name: &[u8]) -> bool {

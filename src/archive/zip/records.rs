@@ -71,9 +71,9 @@ impl Record {
 
 /// Whether `head` begins a zip archive, which may be empty.
 pub(crate) fn is_zip_start(head: &[u8]) -> bool {
+    let has_signature = matches!(Record::of(head), Some(Record::LocalHeader | Record::End));
     // Text can begin with a signature, but it lacks the small numbers that follow in a real record.
-    let is_binary = head.iter().take(Record::End.fixed_bytes()).any(|byte| *byte == 0);
-    is_binary && matches!(Record::of(head), Some(Record::LocalHeader | Record::End))
+    has_signature && head.iter().take(Record::End.fixed_bytes()).any(|byte| *byte == 0)
 }
 
 /// The checksum and the sizes of a member.
