@@ -181,7 +181,7 @@ impl DumpContents {
         let problem = match flaw {
             Flaw::Values { values, expected } => format!("a row has {values} values, expected {expected}"),
             Flaw::LineEnd => "a row has no end".to_owned(),
-            Flaw::AfterRow | Flaw::Brackets | Flaw::Definition => {
+            Flaw::AfterRow | Flaw::Message | Flaw::Brackets | Flaw::Definition => {
                 return self.syntax.add_flaw(statement, &table, offset, flaw);
             }
         };

@@ -19,6 +19,7 @@ mod dialect;
 mod dollar_quotes;
 mod end_marker;
 mod lines;
+mod message_finder;
 mod outline;
 mod plain_rows;
 mod shell_commands;

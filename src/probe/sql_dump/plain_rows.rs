@@ -88,6 +88,8 @@ fn plain_row(bytes: &[u8], dialect: Dialect) -> Option<(u64, &[u8])> {
                     rest = rest.get(memchr(b'\'', rest)?.checked_add(1)?..)?
                 }
                 b'-' if previous != b'-' => {}
+                // A cast is plain, but `program: text` is a message.
+                b':' if !rest.starts_with(b" ") => {}
                 _ => return None,
             }
         }
@@ -97,7 +99,7 @@ fn plain_row(bytes: &[u8], dialect: Dialect) -> Option<(u64, &[u8])> {
 
 /// Whether `byte` can be part of a number, a keyword or the space between values.
 fn is_ordinary(byte: u8) -> bool {
-    matches!(byte, b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b',' | b' ' | b'.' | b'+' | b'_' | b':')
+    matches!(byte, b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b',' | b' ' | b'.' | b'+' | b'_')
 }
 
 /// Returns the bytes after the closing quote of a string. Returns `None` if the string has a line end, which is a flaw.
@@ -125,8 +127,10 @@ mod tests {
         "INSERT INTO \"t VALUES",
     ];
     const USUAL_VALUES: [&str; 8] = ["1", "-2.5", "NULL", "'a'", "'it''s'", "'(,);'", "'\\\\'", "''"];
-    const ODD_VALUES: [&str; 14] =
-        ["E'\\''", "'\\''", "'\n'", "f(1, 2)", "1, 2", "--1", "'", "$$'$$", "/*,*/1", "\"", ")", ";", "\\!", "1e'"];
+    const ODD_VALUES: [&str; 16] = [
+        "a: b", "1::c", "E'\\''", "'\\''", "'\n'", "f(1, 2)", "1, 2", "--1", "'", "$$'$$", "/*,*/1", "\"", ")", ";",
+        "\\!", "1e'",
+    ];
 
     /// A linear congruential generator.
     struct Random(u64);

@@ -58,6 +58,7 @@ impl SyntaxCheck {
         self.add(offset, || match flaw {
             Flaw::Definition => "a line of a `CREATE TABLE` statement is not a definition".to_owned(),
             Flaw::AfterRow => format!("a row of {table} is followed by neither another row nor a semicolon"),
+            Flaw::Message => "an `INSERT` statement is interrupted by the message of a program".to_owned(),
             _ => {
                 let words = statement.split(u8::is_ascii_whitespace).take(2);
                 let words: Vec<&[u8]> = words.take_while(|word| word.iter().all(u8::is_ascii_uppercase)).collect();

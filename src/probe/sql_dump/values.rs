@@ -8,6 +8,8 @@
 use memchr::{memchr_iter, memchr2};
 use veritar_core::to_u64;
 
+use super::message_finder::MessageFinder;
+
 /// The reason why a restore stops at a statement that begins correctly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flaw {
@@ -17,6 +19,8 @@ pub(super) enum Flaw {
     LineEnd,
     /// Neither another row nor the end of the statement follows a row.
     AfterRow,
+    /// An `INSERT` contains the message of a program outside of its strings.
+    Message,
     /// Brackets do not match.
     Brackets,
     /// A line in a `CREATE TABLE` statement is not a definition.
@@ -48,6 +52,7 @@ pub(super) struct StatementValues {
     /// The first flaw in rows.
     flaw: Option<Flaw>,
     has_stray_bracket: bool,
+    messages: MessageFinder,
     /// The table hash of the previous `INSERT`, and the number of values in each of its rows.
     previous: Option<(u64, u64)>,
 }
@@ -74,6 +79,7 @@ const CLAUSES: [&[u8]; 8] = [b"on ", b"as ", b"returning ", b"union ", b"except 
 impl StatementValues {
     /// Takes a piece of the statement outside of quotes.
     pub(super) fn add_code(&mut self, text: &[u8]) {
+        self.messages.add_code(text);
         let mut rest = text;
         while let Some((byte, after)) = rest.split_first() {
             if self.depth > 0 {
@@ -113,6 +119,7 @@ impl StatementValues {
 
     /// Takes a piece of a text in quotes.
     pub(super) fn add_quoted(&mut self, text: &[u8]) {
+        self.messages.add_code(b"'");
         if !self.has_bracket {
             text.iter().for_each(|byte| self.add_to_table_hash(*byte));
         }
@@ -222,6 +229,9 @@ impl StatementValues {
 
         if is_insert && ended.flaw.is_some() {
             return ended.flaw;
+        }
+        if is_insert && ended.messages.has_found_one() {
+            return Some(Flaw::Message);
         }
         let has_wrong_brackets = ended.depth > 0 || ended.has_stray_bracket;
         has_wrong_brackets.then_some(Flaw::Brackets)

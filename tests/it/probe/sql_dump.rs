@@ -404,6 +404,27 @@ fn foreign_text_fails() {
     }
 }
 
+/// With `2>&1`, a message can land at any byte. sqlite3 decides which of these dumps can still be restored.
+#[test]
+fn a_message_in_an_insert_fails_if_the_restore_does() {
+    if !program("a_message_in_an_insert_fails_if_the_restore_does", "sqlite3") {
+        return;
+    }
+    let start =
+        "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a,b,c);\nINSERT INTO t(a,b,c) VALUES(1,'',2);\n";
+    let statement = "INSERT INTO t(a,b,c) VALUES(1155,'note: text',NULL);\n";
+    let mut restored = 0;
+    for position in 0..statement.len() {
+        let (before, after) = statement.split_at(position);
+        let dump = format!("{start}{before}sudo: unable to resolve host db1\n{after}COMMIT;\n");
+        let is_restored = Command::new("sqlite3").args([":memory:", &dump]).output().unwrap().status.success();
+        assert_eq!(run(dump.as_bytes()).faults().is_empty(), is_restored, "{dump}");
+        restored += usize::from(is_restored);
+    }
+    // These are the positions inside the string.
+    assert_eq!(restored, "note: text".len() + 1);
+}
+
 /// Puts fragments together in random order: the result must not depend on how the dump is cut into pieces.
 #[test]
 fn results_do_not_depend_on_pieces() {
