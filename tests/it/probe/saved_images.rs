@@ -111,7 +111,10 @@ fn images_by_other_programs_are_judged_as_docker_loads_them() {
         members
     };
     let bazel = renamed(&layer.name, &format!("blobs/sha256/{}", layer.name));
+    let mut truncated = renamed(&config.name, "config.json");
+    truncated[0].content.as_mut().unwrap().truncate(50);
     for (name, members, is_loaded) in [
+        ("as by Jib, with a truncated configuration", truncated, false),
         ("without a layer", with_layer(None), false),
         ("with the content of another layer", with_layer(other.content.as_ref()), false),
         ("as by crane", image.clone(), true),
@@ -140,6 +143,36 @@ fn images_copied_by_skopeo_pass_and_damage_is_found() {
         let (from, to) = (format!("tarball:{}", layer.display()), format!("{format}:{}:team/app:1", file.display()));
         run("skopeo", &["--insecure-policy", "copy", "--quiet", &from, &to]);
         check(&file, rules);
+    }
+}
+
+/// The configuration need not be named after its digest. Then only its content shows whether it is complete.
+#[test]
+fn renamed_configurations_are_judged_as_skopeo_reads_them() {
+    let test = "probe::saved_images::renamed_configurations_are_judged_as_skopeo_reads_them";
+    if !program(test, "skopeo") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    layer(folder.path());
+    let succeeds = |script: &str| {
+        Command::new("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap().status.success()
+    };
+    assert!(succeeds("skopeo --insecure-policy copy tarball:layer.tar docker-archive:saved.tar:team/app:1"));
+
+    for name in ["config.json", "1.json", "abc123.json"] {
+        for lost_bytes in [0, 1, 50] {
+            assert!(succeeds(&format!(
+                "rm -rf image; mkdir image; cd image; tar -xf ../saved.tar; chmod u+w *.json
+                old=$(ls *.json | grep -v manifest); mv $old {name}; sed -i s/$old/{name}/ manifest.json
+                truncate --size -{lost_bytes} {name}; tar -cf ../renamed.tar *"
+            )));
+            let is_read = succeeds("skopeo inspect docker-archive:renamed.tar");
+            assert_eq!(is_read, lost_bytes == 0);
+            let outcome = verify_file(&folder.path().join("renamed.tar"), 2);
+            let verdict = if is_read { Verdict::Pass } else { Verdict::Fail };
+            assert_eq!((outcome.verdict, rule_sets(&outcome)), (verdict, vec!["docker-save"]), "{name} {lost_bytes}");
+        }
     }
 }
 
