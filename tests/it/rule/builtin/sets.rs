@@ -654,7 +654,7 @@ const CASES: &[Case] = &[
         members[0].content.as_mut().unwrap().push(b' ');
     }),
     case(&["docker-archive"], "configuration-syntax", "json/malformed", |members| {
-        members.push(Member::file("config.json", b"{\"rootfs\":".to_vec(), 0o644, products::TIME));
+        members.push(Member::file("config.json", b"{\"rootfs\":", 0o644, products::TIME));
     }),
     case(&["docker-archive"], "layers", "digest/mismatch", |members| {
         members[1].content = Some(gzip(&[0; 1024]));
