@@ -90,7 +90,7 @@ fn run_all(options: &Options) -> Result<bool, Box<dyn Error>> {
         options.rows.iter().map(|row| (*row, installed_peers(row, &store))).filter(|(_, peers)| !peers.is_empty());
     let ready: Vec<_> = ready.collect();
     if !options.is_tiny {
-        eprintln!("the archives are kept in {}, up to 8 GB for all rows", store.folder.display());
+        eprintln!("the archives are kept in {}, up to 13 GB for all rows", store.folder.display());
         // All archives are written before the first measurement, because writing slows down reading.
         for (row, _) in &ready {
             store.make(row.input)?;
