@@ -28,7 +28,8 @@ fn members_that_span_volumes_are_whole() {
             assert!(error.is_empty() || error.starts_with("warning: volume/stale-header"), "{error}");
         }
         shell.ok("veritar cat v1 d --volumes v? | cmp - t/d");
-        shell.ok("veritar cat v1 --volumes v? | tar -xO d | cmp - t/d");
+        // Without `--ignore-zeros`, tar may close the pipe before veritar has written the padding.
+        shell.ok("veritar cat v1 --volumes v? | tar --ignore-zeros -xO d | cmp - t/d");
     }
 }
 
