@@ -133,8 +133,9 @@ impl Plan<'_> {
         let mut commands: Vec<String> =
             all().map(|archive| format!("veritar verify --allow-unknown -q {archive}")).collect();
         commands.push(format!("mkdir {directory}"));
-        commands
-            .extend(all().map(|archive| format!("veritar cat {archive} | tar -x --incremental -f - -C {directory}")));
+        // tar stops at the end marker. Unless `cat` reads the padding after it, the closed pipe makes the step fail.
+        let extract = format!("(tar -x --incremental -f - -C {directory} && cat > /dev/null)");
+        commands.extend(all().map(|archive| format!("veritar cat {archive} | {extract}")));
 
         let increments = counted(self.archives.len().saturating_sub(1), "incremental backup");
         let mut needs = self.needs();

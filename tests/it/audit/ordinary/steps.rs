@@ -44,7 +44,8 @@ fn incremental_backups_come_back_with_their_full_backup() {
             mkdir data; seq 9000 > data/orders; seq 9 > data/gone; touch -d 2020-01-01 data/*
             set -- {names}
             name() {{ echo "b/$1-$(date -u -d "$2 days ago" +%F).tar.gz"; }}
-            tar -czg snar -f "$(name $1 2)" data
+            # A blocking factor for tapes, with more padding than a pipe holds.
+            tar -czg snar -b 2048 -f "$(name $1 2)" data
             rm data/gone; seq 3 > data/second; tar -czg snar -f "$(name $2 1)" data
             seq 4 > data/third; tar -czg snar -f "$(name $3 0)" data
             follow b; diff -r data restored-site/data
