@@ -230,7 +230,6 @@ pub fn extract_into(
 enum Policy {
     AllOrNothing,
     /// Whatever could be read and written is published.
-    #[cfg_attr(not(feature = "parity"), expect(dead_code, reason = "salvaging needs the feature"))]
     Salvage,
 }
 

@@ -161,10 +161,9 @@ impl FoundArchives {
 
         // A web server cannot be listed, so its URLs are never tried as directories.
         let can_be_listed = !url.is_web();
-        match url.object() {
-            Ok(opened) => {
-                self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(opened.info()))));
-                drop(opened);
+        match url.object().map(|opened| opened.info()) {
+            Ok(info) => {
+                self.paths.push(ArchivePath::Object(StoredObject::new(url.clone(), Some(info))));
                 // A store can have both an object and a directory with this name. The check costs a request, so it is
                 // skipped for a name with a dot, which is almost certainly a file.
                 if can_be_listed && !url.file_name().contains('.') {
