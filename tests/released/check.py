@@ -58,6 +58,7 @@ def build(commit):
     stamp.unlink(missing_ok=True)
     extract(commit, source)
     wording.patch(source / "tests/it")
+    remove_package_profiles(source / "Cargo.toml")
 
     # The wrapper makes the tests start today's program. Because each version has its own wrapper, Cargo also gives its
     # crate different file names, while all versions share the dependencies.
@@ -80,6 +81,12 @@ def build(commit):
         shutil.copy(built[name], directory / copy)
     stamp.write_text(wording.version())
     return directory
+
+
+def remove_package_profiles(manifest):
+    """Removes the settings for single dependencies. Today's are used, and Cargo refuses two for the same package."""
+    table = re.compile(r"^\[profile\.dev\.package\]\n(?:[^\[\n].*\n|\n)*", re.MULTILINE)
+    manifest.write_text(table.sub("", manifest.read_text()))
 
 
 def extract(commit, source):
