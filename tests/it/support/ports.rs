@@ -1,6 +1,6 @@
 //! Hands out TCP ports for servers that the tests start as other programs.
 
-use std::net::TcpListener;
+use std::net::TcpStream;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The kernel gives out ports from 32768 on. If a test took one of those and released it for its server, any other
@@ -16,7 +16,9 @@ pub fn port() -> u16 {
     for _ in 0..PORT_COUNT {
         let index = start + HANDED_OUT.fetch_add(1, Ordering::Relaxed);
         let port = u16::try_from(FIRST_PORT + index % PORT_COUNT).unwrap();
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        // Listening on the port would be no safe test. A process that another test starts at that moment inherits the
+        // socket until it executes its program, and so blocks the port and answers in place of the server.
+        if TcpStream::connect(("127.0.0.1", port)).is_err() {
             return port;
         }
     }
