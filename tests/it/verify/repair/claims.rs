@@ -137,17 +137,29 @@ fn repaired_and_proved_are_never_wrong() {
     });
     let seeds = chosen.clone().unwrap_or(0..by_tier(40, 6000));
 
-    let (mut statuses, mut false_claims) = (BTreeMap::<&str, usize>::new(), Vec::new());
-    for seed in seeds {
+    let try_seed = |seed| {
         let case = Case::generate(seed, &layers);
-        match check(&case) {
-            Ok(status) => *statuses.entry(status).or_default() += 1,
-            Err(claim) => {
-                if chosen.is_some() {
-                    std::fs::write(std::env::temp_dir().join(format!("repair-case-{seed}")), &case.file).unwrap();
-                }
-                false_claims.push(format!("seed {seed}: {claim}; {:?}, {:?}", case.layers, case.damages));
+        check(&case).map_err(|claim| {
+            if chosen.is_some() {
+                std::fs::write(std::env::temp_dir().join(format!("repair-case-{seed}")), &case.file).unwrap();
             }
+            format!("seed {seed}: {claim}; {:?}, {:?}", case.layers, case.damages)
+        })
+    };
+
+    // This is the longest nightly test, so it uses all processors.
+    let threads = std::thread::available_parallelism().unwrap().get();
+    let try_share = |thread: usize| seeds.clone().skip(thread).step_by(threads).map(try_seed).collect::<Vec<_>>();
+    let results: Vec<_> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|thread| scope.spawn(move || try_share(thread))).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
+
+    let (mut statuses, mut false_claims) = (BTreeMap::<&str, usize>::new(), Vec::new());
+    for result in results {
+        match result {
+            Ok(status) => *statuses.entry(status).or_default() += 1,
+            Err(claim) => false_claims.push(claim),
         }
     }
     println!("{statuses:?}");
