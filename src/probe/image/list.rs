@@ -44,13 +44,21 @@ struct ListedImage {
 
 /// Detects which kind of file `content` is, and records its evidence. Invalid JSON is left to the probe `json`.
 fn check(content: &[u8], path: &str, result: &mut ProbeResult) {
-    if let Some(diff_ids) = diff_ids(content) {
-        result.evidence.push(image_evidence("", path, ImagePartKind::Config(diff_ids)));
-    } else if let Some(manifest) = container_image(content) {
-        result.evidence.push(image_evidence(parent_path_str(path), path, manifest));
-    } else {
-        check_list(content, path, result);
+    let root_fs = RootFs::read(content);
+    if root_fs.diff_ids.is_empty() {
+        if let Some(manifest) = container_image(content) {
+            result.evidence.push(image_evidence(parent_path_str(path), path, manifest));
+            return;
+        }
+        let images = listed_images(content);
+        if !images.is_empty() {
+            return check_list(images, path, result);
+        }
     }
+    // Any other file is recorded as a configuration, even without valid digests. An image that names such a file then
+    // fails, instead of passing without a comparison of its layers.
+    let diff_ids = root_fs.valid_diff_ids().unwrap_or_default();
+    result.evidence.push(image_evidence("", path, ImagePartKind::Config(diff_ids)));
 }
 
 fn image_evidence(namespace: &str, path: &str, kind: ImagePartKind) -> Evidence {
@@ -58,8 +66,7 @@ fn image_evidence(namespace: &str, path: &str, kind: ImagePartKind) -> Evidence 
 }
 
 /// Checks the list of images for `docker load`, and records a manifest for each image.
-fn check_list(content: &[u8], path: &str, result: &mut ProbeResult) {
-    let images = listed_images(content);
+fn check_list(images: Vec<ListedImage>, path: &str, result: &mut ProbeResult) {
     for name in images.iter().flat_map(|image| &image.names).filter(|name| has_capitals(name)) {
         let message = format!("image name contains upper-case letters: {}", escaped_short(name.as_bytes()));
         result.add_fault(&code::IMAGE_NAME, None, message);
@@ -103,22 +110,40 @@ fn read_json(content: &[u8], pointers: &[&str], on_value: &mut dyn FnMut(&str, &
     });
 }
 
-/// Returns the SHA-256 of each uncompressed layer (its diff ID), if `content` is the configuration of an image.
-pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
-    let (mut diff_ids, mut is_image) = (Vec::new(), false);
-    read_json(content, &[ROOTFS_TYPE, DIFF_IDS], &mut |pointer, _, value| match (pointer, value) {
-        (ROOTFS_TYPE, JsonValue::String("layers")) => is_image = true,
-        (DIFF_IDS, JsonValue::String(digest)) => {
-            let digest = digest.strip_prefix("sha256:").and_then(|digest| parse_digest(digest.as_bytes()));
-            diff_ids.push(digest.map(digest_bytes));
-        }
-        _ => {}
-    });
-    if !is_image {
-        return None;
+/// The section `rootfs` of a configuration.
+#[derive(Default)]
+struct RootFs {
+    /// Whether its type is `layers`, as in every container image.
+    has_layers_type: bool,
+    /// The SHA-256 of each uncompressed layer (its diff ID). An item is `None` if it is not a SHA-256.
+    diff_ids: Vec<Option<[u8; 32]>>,
+}
+
+impl RootFs {
+    fn read(content: &[u8]) -> Self {
+        let mut root_fs = Self::default();
+        read_json(content, &[ROOTFS_TYPE, DIFF_IDS], &mut |pointer, _, value| match (pointer, value) {
+            (ROOTFS_TYPE, JsonValue::String("layers")) => root_fs.has_layers_type = true,
+            (DIFF_IDS, JsonValue::String(digest)) => {
+                let digest = digest.strip_prefix("sha256:").and_then(|digest| parse_digest(digest.as_bytes()));
+                root_fs.diff_ids.push(digest.map(digest_bytes));
+            }
+            _ => {}
+        });
+        root_fs
     }
-    // If any digest is not a SHA-256, the result is `None` and the layers are not compared.
-    diff_ids.into_iter().collect()
+
+    /// Returns the diff IDs, or `None` if any of them is not a SHA-256.
+    fn valid_diff_ids(self) -> Option<Vec<[u8; 32]>> {
+        self.diff_ids.into_iter().collect()
+    }
+}
+
+/// Returns the diff IDs if a blob of a registry is the configuration of an image. A registry also stores other
+/// artifacts, whose layers are not compared.
+pub(crate) fn diff_ids(content: &[u8]) -> Option<Vec<[u8; 32]>> {
+    let root_fs = RootFs::read(content);
+    if root_fs.has_layers_type { root_fs.valid_diff_ids() } else { None }
 }
 
 fn listed_images(content: &[u8]) -> Vec<ListedImage> {

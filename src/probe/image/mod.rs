@@ -44,7 +44,7 @@ pub enum ImagePartKind {
         /// Determines whether and how problems of the image are reported.
         needed_by: NeededBy,
     },
-    /// A configuration, with the SHA-256 of each uncompressed layer.
+    /// A configuration, with the SHA-256 of each uncompressed layer. The list is empty if there are no valid digests.
     Config(Vec<[u8; 32]>),
     /// A layer. It is `None` if the layer was not unpacked because `--limit layer-bytes` was reached.
     Layer(Option<Arc<UnpackedLayer>>),

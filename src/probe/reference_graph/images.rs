@@ -196,8 +196,15 @@ impl ReferenceGraph {
     /// fields `layer`, `code` and `message` of an [`ImageProblem`].
     fn compare_layers(&self, manifest: &StoredManifest, report: &mut dyn FnMut(Option<NameId>, &'static Code, String)) {
         let Images { configs, layers: stored, .. } = &self.images;
-        // Without diff IDs, there is nothing to compare the layers with.
-        let Some(diff_ids) = configs.get(&manifest.config).filter(|diff_ids| !diff_ids.is_empty()) else { return };
+        let Some(diff_ids) = configs.get(&manifest.config) else { return };
+        if diff_ids.is_empty() {
+            // Other artifacts have layers without diff IDs, but the list for `docker load` only names images.
+            if manifest.needed_by == NeededBy::DockerLoad && !manifest.layers.is_empty() {
+                let message = "the configuration of an image has no valid list of its layers (`rootfs.diff_ids`)";
+                report(None, &code::IMAGE_LAYERS, message.to_owned());
+            }
+            return;
+        }
         if manifest.layers.len() != diff_ids.len() {
             let message = format!(
                 "the manifest lists {} layers, but the configuration lists {}",

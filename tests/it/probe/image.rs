@@ -5,8 +5,8 @@ use veritar::Severity;
 use veritar_verify::{Outcome, Verdict, VerifyOptions};
 
 use crate::archive::packers::zstd;
-use crate::support::members::{add, each};
-use crate::support::{engine, options, program, secrets, whole};
+use crate::support::members::{add, each, put};
+use crate::support::{by_tier, engine, options, program, secrets, whole};
 use veritar_testkit::gzip;
 use veritar_testkit::products::images::{self, hex};
 use veritar_testkit::products::{Member, pack};
@@ -108,6 +108,46 @@ fn images_pass_if_docker_loads_them() {
             assert_eq!(engine.docker(&["load", "--input", file.to_str().unwrap()], "").is_some(), is_loaded, "{name}");
         }
     }
+}
+
+/// A configuration named `config.json` is not protected by a digest. Each case changes one byte of its list of layers.
+#[test]
+fn a_changed_configuration_fails_if_docker_refuses_it() {
+    let test = "probe::image::a_changed_configuration_fails_if_docker_refuses_it";
+    if !["dockerd", "docker", "setsid"].iter().all(|name| program(test, name)) {
+        return;
+    }
+    let Some(engine) = engine::shared() else {
+        println!("skipped {test}: dockerd does not run here");
+        return;
+    };
+    // No other test may use these layers, because the shared engine does not read a layer again that it has.
+    let [lower, upper] = ["lower", "upper"].map(|name| Tarball::default().file(name, test.as_bytes()).end());
+    let mut members = saved(&[&lower, &upper], &[&lower, &upper], "team/changed:1");
+    let [.., config, list] = &mut members[..] else { panic!("an image has a configuration and a list") };
+    let old_name = std::mem::replace(&mut config.name, "config.json".to_owned());
+    let list = list.content.as_mut().unwrap();
+    *list = String::from_utf8_lossy(list).replace(&old_name, "config.json").into_bytes();
+    let original = config.content.clone().unwrap();
+    let start = memchr::memmem::find(&original, b"\"rootfs\"").unwrap();
+
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("image.tar");
+    let mut refused = 0;
+    for position in (start..original.len()).step_by(by_tier(13, 1)) {
+        let mut changed = original.clone();
+        // This bit turns every hexadecimal digit into a character that is not one.
+        changed[position] ^= 0x10;
+        put(&mut members, "config.json", &changed);
+        std::fs::write(&file, pack(&members)).unwrap();
+
+        let is_loaded = engine.docker(&["load", "--input", file.to_str().unwrap()], "").is_some();
+        let outcome = verify(&members, &options(2));
+        let verdict = if is_loaded { Verdict::Pass } else { Verdict::Fail };
+        assert_eq!(outcome.verdict, verdict, "{}: {:#?}", String::from_utf8_lossy(&changed), outcome.findings);
+        refused += usize::from(!is_loaded);
+    }
+    assert!(refused >= 10, "docker refused only {refused} images");
 }
 
 /// `docker pull` 20.10 refuses the first with "layers from manifest don't match image configuration", and the second
