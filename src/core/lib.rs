@@ -62,5 +62,5 @@ pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider, befor
 pub use text::{
     Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed, composed_text, counted,
     counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path, escaped_short, from_hex, hex,
-    human_bytes, human_duration, is_plain, parse_duration, read_escape, shell_quoted, unescaped,
+    hex_digits, human_bytes, human_duration, is_plain, parse_duration, read_escape, shell_quoted, unescaped,
 };

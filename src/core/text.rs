@@ -124,12 +124,19 @@ pub fn human_bytes(bytes: u64) -> String {
     }
 }
 
+/// Encodes one byte as two lower-case hexadecimal digits.
+#[inline]
+pub fn hex_digits(byte: u8) -> [u8; 2] {
+    // Unlike a look-up in a table, this arithmetic can be done for many bytes at once.
+    let digit = |value: u8| if value < 10 { b'0' + value } else { b'a' - 10 + value };
+    [digit(byte >> 4), digit(byte & 15)]
+}
+
 /// Encodes bytes as lower-case hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
-    const DIGITS: [u8; 16] = *b"0123456789abcdef";
     let mut text = vec![0; 2 * bytes.len()];
     for (digits, byte) in text.as_chunks_mut().0.iter_mut().zip(bytes) {
-        *digits = [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]];
+        *digits = hex_digits(*byte);
     }
     // Hexadecimal digits are valid UTF-8.
     String::from_utf8(text).unwrap_or_default()

@@ -17,16 +17,16 @@ impl ByteSet {
     }
 }
 
-/// Returns a set for each position at the start of `glob`. The list ends at the first construct that is not a letter, a
-/// digit, `?`, or brackets with only letters, digits and ranges of them.
-pub(crate) fn leading_bytes(glob: &str) -> Vec<ByteSet> {
+/// Returns a set for each position at the start of `glob`, and the rest of the glob. The list ends at the first
+/// construct that is not a letter, a digit, `?`, or brackets with only letters, digits and ranges of them.
+pub(crate) fn leading_bytes(glob: &str) -> (Vec<ByteSet>, &[u8]) {
     let mut sets = Vec::new();
     let mut rest = glob.as_bytes();
     while let Some((set, later)) = first_set(rest) {
         sets.push(set);
         rest = later;
     }
-    sets
+    (sets, rest)
 }
 
 fn first_set(glob: &[u8]) -> Option<(ByteSet, &[u8])> {
@@ -70,7 +70,7 @@ mod tests {
         let atoms = ["a", "?", "*", "[0-9a-f]", "[ab]", "[!a]", "[^a]", "[a-]", "[]a]", "[a-c-e]", "\\a", "-"];
         let mut rejected = 0;
         for glob in atoms.iter().flat_map(|first| atoms.map(|second| format!("{first}{second}"))) {
-            let (sets, oracle) = (leading_bytes(&glob), GlobSet::new([Glob::new(&glob).unwrap()]).unwrap());
+            let (sets, oracle) = (leading_bytes(&glob).0, GlobSet::new([Glob::new(&glob).unwrap()]).unwrap());
             let bytes = *b"abdeg5-]\xc3";
             for name in bytes.iter().flat_map(|first| bytes.map(|second| [*first, second])) {
                 if sets.iter().zip(name).any(|(allowed, byte)| !allowed.contains(byte)) {

@@ -8,6 +8,7 @@
 //! queued, and refunded when it has been hashed. The reader blocks while the budget is used up.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
@@ -68,18 +69,53 @@ pub struct MemberHasher<T> {
     hashes: HashAlgorithms,
     workers: Option<WorkerPool>,
     results: Arc<Results<T>>,
-    batch: Vec<BatchedMember>,
-    batch_bytes: usize,
+    batch: Batch,
     current: CurrentMember,
     /// The number that the next member gets. Members are numbered from 0.
     next_number: u64,
+}
+
+/// Small members that one worker hashes together.
+#[derive(Default)]
+struct Batch {
+    /// The complete members.
+    members: Vec<BatchedMember>,
+    /// The content of all members in order, so that a member needs no allocation of its own.
+    pieces: Vec<Bytes>,
+    /// The size of the content of the complete members.
+    bytes: usize,
 }
 
 /// A small member that is hashed as part of a batch.
 struct BatchedMember {
     number: u64,
     content: HashedContent,
-    pieces: Vec<Bytes>,
+    /// The position of its content in [`Batch::pieces`].
+    pieces: Range<usize>,
+}
+
+impl Batch {
+    fn pieces_of(&self, member: &BatchedMember) -> &[Bytes] {
+        &self.pieces[member.pieces.clone()]
+    }
+
+    /// The number of bytes that the batch holds of the budget.
+    fn charged_bytes(&self) -> usize {
+        self.bytes + self.members.len() * BUFFERED_HEADER_BYTES
+    }
+
+    /// Hashes all members. The faster method for pairs is used if only plain SHA-256 digests are needed.
+    fn hash(&self, hashes: HashAlgorithms) -> Vec<(u64, Option<Digests>)> {
+        let members = self.members.iter();
+        if hashes != HashAlgorithms::SHA256 || members.clone().any(|member| member.content.trailer_bytes.is_some()) {
+            let hash = |member: &BatchedMember| member.content.hash(hashes, self.pieces_of(member));
+            return members.map(|member| (member.number, Some(hash(member)))).collect();
+        }
+        let messages: Vec<&[Bytes]> = members.clone().map(|member| self.pieces_of(member)).collect();
+        let digests =
+            sha256_of_each(&messages).into_iter().map(|digest| Digests { sha256: Some(digest), ..Digests::default() });
+        members.zip(digests).map(|(member, digests)| (member.number, Some(digests))).collect()
+    }
 }
 
 /// The state of the member whose content is being passed in. The `u64` values are the number of that member.
@@ -195,8 +231,7 @@ impl<T: Send + 'static> MemberHasher<T> {
             hashes,
             workers,
             results: Arc::new(Results { pending: Mutex::new(pending), arrived: Condvar::new() }),
-            batch: Vec::new(),
-            batch_bytes: 0,
+            batch: Batch::default(),
             current: CurrentMember::None,
             next_number: 0,
         }
@@ -233,7 +268,8 @@ impl<T: Send + 'static> MemberHasher<T> {
             match &self.workers {
                 None => self.current = CurrentMember::Local(number, Box::new(content.hasher(self.hashes))),
                 Some(_) if content.bytes <= BATCHED_MEMBER_BYTES => {
-                    self.current = CurrentMember::Batched(BatchedMember { number, content, pieces: Vec::new() });
+                    let start = self.batch.pieces.len();
+                    self.current = CurrentMember::Batched(BatchedMember { number, content, pieces: start..start });
                 }
                 Some(workers) => {
                     let queue = MemberQueue::new(number, content.hasher(self.hashes), workers.clone());
@@ -243,7 +279,10 @@ impl<T: Send + 'static> MemberHasher<T> {
         }
         match &mut self.current {
             CurrentMember::Local(_, hasher) => hasher.update(bytes),
-            CurrentMember::Batched(member) => member.pieces.push(bytes.clone()),
+            CurrentMember::Batched(member) => {
+                self.batch.pieces.push(bytes.clone());
+                member.pieces.end += 1;
+            }
             CurrentMember::Queued(queue) => MemberQueue::push(queue, &self.results, bytes.clone()),
             CurrentMember::Empty(..) | CurrentMember::None => {}
         }
@@ -259,7 +298,10 @@ impl<T: Send + 'static> MemberHasher<T> {
         match std::mem::replace(&mut self.current, CurrentMember::None) {
             CurrentMember::Local(number, hasher) => self.results.put([(number, is_complete.then(|| hasher.finish()))]),
             CurrentMember::Batched(member) if is_complete => self.add_to_batch(member),
-            CurrentMember::Batched(member) => self.results.put([(member.number, None)]),
+            CurrentMember::Batched(member) => {
+                self.batch.pieces.truncate(member.pieces.start);
+                self.results.put([(member.number, None)]);
+            }
             CurrentMember::Queued(queue) => MemberQueue::close(&queue, &self.results, is_complete),
             // A member without any data is only complete if it is an empty file.
             CurrentMember::Empty(number, content) => {
@@ -291,8 +333,8 @@ impl<T: Send + 'static> MemberHasher<T> {
     pub fn wait(&mut self) -> Result<Option<(T, Option<Digests>)>, HashingPanicked> {
         self.end(false);
         // The last batch is hashed here. Most archives have only one batch, which is not worth waking a worker for.
-        if let Some((batch, _)) = self.take_batch() {
-            self.results.put(hash_batch(&batch, self.hashes));
+        if let Some(batch) = self.take_batch() {
+            self.results.put(batch.hash(self.hashes));
         }
         let mut pending = self.results.lock();
         while pending.is_next_missing() {
@@ -305,48 +347,35 @@ impl<T: Send + 'static> MemberHasher<T> {
     }
 
     fn add_to_batch(&mut self, member: BatchedMember) {
-        let bytes: usize = member.pieces.iter().map(Bytes::len).sum();
+        let bytes: usize = self.batch.pieces_of(&member).iter().map(Bytes::len).sum();
         if let Some(workers) = &self.workers {
             workers.budget().spend(bytes + BUFFERED_HEADER_BYTES);
         }
-        self.batch_bytes += bytes;
-        self.batch.push(member);
-        if self.batch_bytes >= BATCH_BYTES || self.batch.len() >= BATCH_MEMBERS {
+        self.batch.bytes += bytes;
+        self.batch.members.push(member);
+        if self.batch.bytes >= BATCH_BYTES || self.batch.members.len() >= BATCH_MEMBERS {
             self.flush();
         }
     }
 
-    /// Passes the batch to the workers.
+    /// Passes the batch to the workers. The current member must not have added pieces to it.
     fn flush(&mut self) {
-        let (Some(workers), Some((batch, held))) = (self.workers.clone(), self.take_batch()) else { return };
+        let (Some(workers), Some(batch)) = (self.workers.clone(), self.take_batch()) else { return };
         let (results, hashes, budget) = (Arc::clone(&self.results), self.hashes, workers.budget().clone());
         workers.spawn(move || {
             let _guard = FailOnPanic(&*results);
-            let digests = hash_batch(&batch, hashes);
+            let digests = batch.hash(hashes);
+            let charged_bytes = batch.charged_bytes();
             drop(batch);
-            budget.refund(held);
+            budget.refund(charged_bytes);
             results.put(digests);
         });
     }
 
-    /// Removes the current batch unless it is empty. Also returns how many bytes of the budget the batch holds.
-    fn take_batch(&mut self) -> Option<(Vec<BatchedMember>, usize)> {
-        let batch = std::mem::take(&mut self.batch);
-        let held = std::mem::take(&mut self.batch_bytes) + batch.len() * BUFFERED_HEADER_BYTES;
-        (!batch.is_empty()).then_some((batch, held))
+    /// Removes the current batch unless it is empty.
+    fn take_batch(&mut self) -> Option<Batch> {
+        if self.batch.members.is_empty() { None } else { Some(std::mem::take(&mut self.batch)) }
     }
-}
-
-/// Hashes all members of a batch. The faster method for pairs is used if only plain SHA-256 digests are needed.
-fn hash_batch(batch: &[BatchedMember], hashes: HashAlgorithms) -> Vec<(u64, Option<Digests>)> {
-    if hashes != HashAlgorithms::SHA256 || batch.iter().any(|member| member.content.trailer_bytes.is_some()) {
-        let hash = |member: &BatchedMember| (member.number, Some(member.content.hash(hashes, &member.pieces)));
-        return batch.iter().map(hash).collect();
-    }
-    let messages: Vec<&[Bytes]> = batch.iter().map(|member| member.pieces.as_slice()).collect();
-    let digests =
-        sha256_of_each(&messages).into_iter().map(|digest| Digests { sha256: Some(digest), ..Digests::default() });
-    batch.iter().zip(digests).map(|(member, digests)| (member.number, Some(digests))).collect()
 }
 
 /// The pieces of one member, hashed in order by one worker at a time.
