@@ -84,7 +84,7 @@ pub use by_content::{damage_probe, database_log_probe, finds_all_damage, is_imag
 pub use catalog::{PROBES, find_probe};
 pub use checksums::{
     ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumComparison, ChecksumHasher, ChecksumReport, EarlyFile,
-    member_probe,
+    IncidentalLists, member_probe,
 };
 pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};

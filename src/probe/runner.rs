@@ -4,7 +4,7 @@
 //! members at the end of the archive. For example, a checksum list such as `SHA256SUMS` yields the expected checksums.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Entry, EntryKind, Limits, escaped_short, normalized, parent_path};
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, escaped_short, normalized, parent_path};
 use veritar_io::zeros;
 
 use crate::checksums::{ChecksumAlgorithms, resolve};
@@ -94,9 +94,9 @@ impl ProbeRunner {
         self.checksums = self.checksums.union(algorithms);
     }
 
-    /// Whether a checksum list has asked for any algorithms so far.
+    /// Whether a checksum list has asked for any algorithms so far, apart from SHA-256, which the caller computes.
     pub fn expects_checksums(&self) -> bool {
-        !self.checksums.is_empty()
+        !self.checksums.without(ChecksumAlgorithm::Sha256).is_empty()
     }
 
     /// Whether any probe is running.

@@ -14,12 +14,13 @@ use std::sync::Arc;
 use sha2::{Digest as _, Sha256};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{CappedFindings, Finding, Location, escaped_short};
+use veritar_probe::{ArchiveFiles, ComparedFault};
 
 use crate::catalog::ARCHIVE_ONLY;
 use crate::condition::{Captures, ConditionResult};
 use crate::content_findings::content_findings;
 use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation, RuleSelection};
-use crate::evaluator::RuleEvaluator;
+use crate::evaluator::{Claim, RuleEvaluator};
 use crate::extraction::{FindingGroup, FindingTopic};
 use crate::roots::{RootId, Roots};
 use crate::selection::{Applied, Selection, select};
@@ -29,7 +30,7 @@ use crate::set_findings::{ArchiveContext, SetFindings};
 impl RuleEvaluator {
     /// Selects the rule sets that apply, and returns their findings together with those of the extraction check.
     pub fn finish(mut self, facts: &ArchiveFacts) -> Evaluation {
-        self.add_archive_files(facts);
+        let files = self.add_archive_files(facts);
 
         let archive = Location { depth: self.depth, offset: None, entry: None };
         let mut findings = CappedFindings::new(self.limits.findings_per_code);
@@ -92,6 +93,15 @@ impl RuleEvaluator {
             conclusion.add_summary_of_copy(copy, &mut findings);
         }
 
+        // A list is left to the rules if a rule set that applies reads it and compares checksums.
+        let is_left_to_rules = |claim: &Claim| {
+            let compares_checksums = self.sets.get(claim.set).is_some_and(|set| set.compares_checksums());
+            claim.has_probe && compares_checksums && applied.contains(&(claim.set, claim.root))
+        };
+        for fault in self.lists.compare(&files, |claims| !claims.iter().any(is_left_to_rules)) {
+            findings.add(list_finding(fault, &archive));
+        }
+
         self.matchers.keep();
         evaluation.findings = findings.finish(&archive);
 
@@ -105,7 +115,8 @@ impl RuleEvaluator {
     }
 
     /// Passes the digests of all files, and the name of the archive file, to every root of every rule set.
-    fn add_archive_files(&mut self, facts: &ArchiveFacts) {
+    /// Returns the files.
+    fn add_archive_files(&mut self, facts: &ArchiveFacts) -> Arc<ArchiveFiles> {
         let files = Arc::new(std::mem::take(&mut self.files));
         for (set, roots) in self.sets.iter().zip(&mut self.roots) {
             for state in roots.iter_mut().flat_map(Roots::states_mut) {
@@ -115,7 +126,18 @@ impl RuleEvaluator {
                 }
             }
         }
+        files
     }
+}
+
+/// Converts a fault from the comparison with a checksum list that no rule asks for.
+fn list_finding(ComparedFault { fault, member, .. }: ComparedFault, archive: &Location) -> Finding {
+    let location = match member {
+        Some((path, offset)) => Location { offset, ..archive.clone() }.of_entry(&path),
+        None => archive.clone(),
+    };
+    let severity = fault.severity.unwrap_or(fault.code.severity);
+    Finding::new(fault.code, location, fault.message).with_severity(severity)
 }
 
 /// Selects which findings of a rule set to produce.

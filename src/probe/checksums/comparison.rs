@@ -475,6 +475,10 @@ impl Faults {
         self.push(ComparedFault { member, ..ComparedFault::new(code, message) });
     }
 
+    pub(super) fn into_kept(self) -> Vec<ComparedFault> {
+        self.kept
+    }
+
     fn push(&mut self, fault: ComparedFault) {
         let count = self.counts.entry((fault.fault.code.id, fault.fault.severity)).or_default();
         if *count < MAX_FAULTS {

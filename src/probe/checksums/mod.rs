@@ -10,7 +10,7 @@
 //! several members have the same path, [`disk`] determines which one a restore would leave behind.
 //!
 //! The caller supplies the SHA-256 of each member, because it computes that anyway. Other digests are computed only if
-//! the archive matches a rule set with `[[checksums]]`.
+//! the archive matches a rule set with `[[checksums]]`. [`incidental`] compares the lists that no rule asks for.
 
 mod algorithm;
 mod archive_files;
@@ -18,6 +18,7 @@ mod backup_manifest;
 mod comparison;
 mod early_file;
 mod disk;
+mod incidental;
 mod list;
 mod member;
 mod mtree;
@@ -34,6 +35,7 @@ pub(crate) use comparison::Faults;
 pub use comparison::{ChecksumComparison, ChecksumReport};
 pub(crate) use disk::{Disk, inside, joined, path_suffixes};
 pub use early_file::EarlyFile;
+pub use incidental::IncidentalLists;
 pub use list::BackupPart;
 pub(crate) use list::KIND;
 pub(crate) use list::{ChecksumList, DigestNeed};

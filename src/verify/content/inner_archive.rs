@@ -35,7 +35,8 @@ const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar", "zip"];
 
 /// Warnings that data may have been lost. Other warnings about an inner archive are advice, and are not passed on.
-const LOSS_WARNINGS: &[&code::Code] = &[&code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::TAR_LONG_PADDING];
+const LOSS_WARNINGS: &[&code::Code] =
+    &[&code::CHECKSUM_DIFFERS, &code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::TAR_LONG_PADDING];
 
 /// The options for the archives inside an archive.
 pub(super) struct InnerOptions {

@@ -14,6 +14,7 @@ mod etcd_increment;
 pub mod etcd_snapshot;
 mod git_bundle;
 mod image;
+mod incidental_lists;
 mod json;
 mod mydumper_file;
 mod oci;
