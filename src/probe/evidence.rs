@@ -20,6 +20,7 @@ use crate::result::{ContentFault, ProbeResult};
 use crate::sqlite::DatabasePart;
 
 /// A member and its probe result, kept for a comparison with other members.
+#[derive(Clone)]
 pub struct MemberEvidence {
     /// The member's path, which is shortened if it is very long.
     pub path: Vec<u8>,

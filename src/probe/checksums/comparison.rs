@@ -14,6 +14,7 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Limits, base_name, escaped_short, hex, normalized, parent_path, split_path, to_usize};
 
 use super::disk::{Disk, RestoredFile};
+use super::packed_backups::without_packed_backups;
 use super::relocation::{below as path_relative_to, relocated};
 use super::{ArchiveFiles, ChecksumList, DigestNeed, File, FileContent, FileTable, resolve};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
@@ -82,7 +83,8 @@ impl ChecksumComparison {
         }
 
         let disk = Disk::new(archive, &self.sources);
-        let directories = DataDirectories::new(&self.sources);
+        let sources = without_packed_backups(&self.sources, &disk, &mut faults);
+        let directories = DataDirectories::new(&sources);
         directories.check(&disk, archive, &mut faults);
 
         // The archive of a tablespace starts with a directory `PG_VERSION_DATE`, and `pg_wal.tar` contains WAL. Neither
@@ -96,7 +98,7 @@ impl ChecksumComparison {
 
         let mut compared_lists = Vec::new();
         let mut lookups_left = disk.len().saturating_add(1).saturating_mul(LOOKUPS_PER_FILE);
-        for source in &self.sources {
+        for source in sources.iter() {
             for evidence in &source.result.evidence {
                 let Evidence::Checksums(list) = evidence else { continue };
 

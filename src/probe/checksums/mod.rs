@@ -23,6 +23,7 @@ mod list;
 mod member;
 mod mtree;
 mod packed;
+mod packed_backups;
 mod relocation;
 mod table;
 

@@ -32,10 +32,6 @@ impl Backup {
         })
     }
 
-    fn has_postgres_directory(&self) -> bool {
-        self.members.iter().any(|member| member.name.ends_with("global/pg_control"))
-    }
-
     fn product(&self) -> Option<&str> {
         self.outcome.rules.first().map(|set| set.product.as_str())
     }
@@ -78,10 +74,7 @@ fn two_backups_get_the_worse_of_their_verdicts() {
     for one in at_top.iter().step_by(by_tier(4, 1)).filter(allows_other_members) {
         // A second directory of the same product inside the first one is a copy, which does not decide the verdict.
         let is_other_product = |other: &&Backup| other.product() != one.product();
-        // The sample of Harbor has only two files of its PostgreSQL directory, because Harbor is restored from a dump.
-        // That directory fails as incomplete once the rules for PostgreSQL apply to the archive.
-        let is_compatible = |other: &&Backup| !(one.has_postgres_directory() && other.has_postgres_directory());
-        let partners: Vec<&Backup> = in_volume.iter().filter(is_other_product).filter(is_compatible).collect();
+        let partners: Vec<&Backup> = in_volume.iter().filter(is_other_product).collect();
         let start = random.below(partners.len());
         for other in partners.iter().cycle().skip(start).take(by_tier(1, partners.len())) {
             check_pair(one, other);
@@ -110,6 +103,24 @@ fn a_data_directory_does_not_borrow_files_from_another() {
         let damaged = Backup::new(format!("without {lost}"), members);
         assert_eq!(damaged.outcome.verdict, Verdict::Fail, "{}", damaged.name);
         check_pair(&intact, &damaged);
+    }
+}
+
+/// A server often keeps its base backups near its data directory. Their manifests say nothing about that directory.
+#[test]
+fn a_data_directory_is_not_compared_with_the_manifest_of_a_packed_backup() {
+    let with_backup = |data: Vec<Member>, backup: Vec<Member>| [below("15/main", data), backup].concat();
+    for data in [databases::stopped_postgres(), databases::postgres_data()] {
+        let outcome = verify(&with_backup(data.clone(), databases::postgres()));
+        assert_eq!(outcome.verdict, Verdict::Pass, "{:#?}", outcome.findings);
+
+        let mut without_wal = data.clone();
+        without(&mut without_wal, "pg_wal/0");
+        assert_eq!(verify(&with_backup(without_wal, databases::postgres())).verdict, Verdict::Fail);
+
+        let mut incomplete = databases::postgres();
+        without(&mut incomplete, "16384.tar");
+        assert_eq!(verify(&with_backup(data, incomplete)).verdict, Verdict::Fail);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Backups of MKE 4 and MSR 4, which is Harbor, after their manuals and the sources of k0s and Harbor.
 
-use super::databases::{CONTROL_LAYOUTS, SQL_DUMP, control_file};
+use super::databases::{CONTROL_LAYOUTS, SQL_DUMP, control_file, stopped_postgres};
 use super::{Member, TIME, containers, images, pack, ucp};
 use crate::gzip;
 
@@ -34,9 +34,14 @@ fn harbor_data(database_state: u32) -> Vec<Member> {
         file("secret/keys/secretkey", "0123456789abcdef"),
         file("secret/core/private_key.pem", key),
         file("secret/registry/root.crt", certificate),
-        file("database/pg15/PG_VERSION", "15\n"),
-        file("database/pg15/global/pg_control", control_file(database_state, CONTROL_LAYOUTS[1])),
     ]);
+    for mut member in stopped_postgres() {
+        if member.name == "global/pg_control" {
+            member.content = Some(control_file(database_state, CONTROL_LAYOUTS[1]));
+        }
+        member.name.insert_str(0, "database/pg15/");
+        members.push(member);
+    }
     members.iter_mut().for_each(|member| member.name.insert_str(0, "data/"));
     members
 }

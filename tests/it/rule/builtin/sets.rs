@@ -95,8 +95,8 @@ fn each_good_archive_is_recognised_by_one_set() {
         assert_eq!(sets, BTreeSet::from([set]));
         // A folder without a database is that of k3s, too.
         let is_special = outcome.findings.iter().any(|finding| finding.code.id == "rules/several-fit");
-        // Velero's own rules recognise its backups of Harbor, too.
-        assert_eq!(is_special, ["k3s-snapshots", "msr-4-velero"].contains(&set), "{set}");
+        // The rules for PostgreSQL recognise the database of Harbor, and those for Velero its backups of Harbor.
+        assert_eq!(is_special, ["k3s-snapshots", "msr-4", "msr-4-velero"].contains(&set), "{set}");
         recognised.insert(set);
         let mut left = above_info(&outcome);
         // The generated archives are not encrypted.
