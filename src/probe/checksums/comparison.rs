@@ -179,8 +179,11 @@ impl<'a> ListComparison<'a, '_> {
         // Only a list that a person made, such as `SHA256SUMS`, has `DigestNeed::Required`. It may have been made in
         // any working directory, so its paths may need a correction. PostgreSQL's lists always have the right paths.
         let may_be_relocated = self.list.digests == DigestNeed::Required;
-        let relocated =
-            if may_be_relocated { relocated(&normalized(&self.source.path), self.list, self.disk) } else { None };
+        let relocated = if may_be_relocated {
+            relocated(&normalized(&self.source.path), &self.list.files, self.disk)
+        } else {
+            None
+        };
         let files = relocated.as_ref().unwrap_or(&self.list.files);
 
         let mut counts = Counts { outside: self.list.outside, ..Counts::default() };

@@ -4,14 +4,15 @@
 //! not know whether the list was written for this backup. It may be an old one that was archived like any other file. A
 //! difference is therefore a warning, and a listed file that is absent is a note.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{ChecksumAlgorithm, Limits, escaped_short, hex, normalized, to_u64, to_usize};
+use veritar_core::{ChecksumAlgorithm, Limits, escaped_short, hex, normalized, to_usize};
 
-use super::disk::Disk;
+use super::disk::{Disk, RestoredFile};
 use super::relocation::relocated;
-use super::{ArchiveFiles, ChecksumList, Faults, File, FileContent};
+use super::{ArchiveFiles, ChecksumList, Faults, File, FileContent, FileTable};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 use crate::kind::ProbeSettings;
 use crate::runner::ProbeSpec;
@@ -52,7 +53,7 @@ impl<T> IncidentalLists<T> {
         NAME_SUFFIXES.iter().any(has_suffix).then_some(&self.probe)
     }
 
-    /// Adds a member with the result of the probe. Its faults are ignored, because the member may not be a list at all.
+    /// Adds a member with the result of the probe.
     pub fn add(&mut self, tag: T, member: MemberEvidence) {
         // The probe only returns no list if the list exceeds the limit.
         let list_bytes = list_in(&member).map_or(usize::MAX, ChecksumList::held_bytes);
@@ -103,25 +104,48 @@ fn sha256_of(file: File<'_>) -> Option<&[u8]> {
     Some(digest)
 }
 
+/// Returns the expected and the actual SHA-256 of a listed file, if both are known.
+fn digests<'f>(listed: File<'f>, found: RestoredFile<'f>) -> Option<(&'f [u8], &'f [u8])> {
+    sha256_of(listed).zip(sha256_of(found.file))
+}
+
+/// Returns `files` with the paths that they have in the archive.
+///
+/// If no file is where the list says, its files are searched in other directories. An unrelated file there may have the
+/// same name, so other paths are only accepted if at least one of these files matches its digest.
+fn located<'l>(files: &'l FileTable, list_path: &[u8], disk: &Disk<'_>) -> Cow<'l, FileTable> {
+    let is_confirmed = |listed: File<'_>| {
+        let pair = disk.file(listed.path).and_then(|found| digests(listed, found));
+        pair.is_some_and(|(expected, actual)| expected == actual)
+    };
+    match relocated(list_path, files, disk) {
+        Some(relocated) if relocated.iter().any(is_confirmed) => Cow::Owned(relocated),
+        _ => Cow::Borrowed(files),
+    }
+}
+
 /// Compares one list with the files. `has_all_files` is false if `disk` lacks some files of the archive.
 fn compare_list(member: &MemberEvidence, disk: &Disk<'_>, has_all_files: bool, faults: &mut Faults) {
     let Some(list) = list_in(member) else { return };
     let list_path = normalized(&member.path);
-    let relocated = relocated(&list_path, list, disk);
-    let relative_files = relocated.as_ref().unwrap_or(&list.files);
+    // `tar --append` can replace a list together with its files.
+    let is_replaced = disk.at(&list_path).is_some_and(|last| last.file.offset > member.offset);
+    if is_replaced {
+        return;
+    }
 
-    let mut not_found = list.outside;
-    for listed in relative_files.iter().chain(list.absolute.iter()) {
+    let tables = [&list.files, &list.absolute].map(|files| located(files, &list_path, disk));
+    let mut not_found = Vec::new();
+    for listed in tables.iter().flat_map(|files| files.iter()) {
         let Some(found) = disk.file(listed.path) else {
-            not_found = not_found.saturating_add(1);
+            not_found.push(listed.path);
             continue;
         };
         // `sha256sum * > SHA256SUMS` can list its own output, with the digest of a half-written file.
-        if found.file.path == &*list_path {
-            continue;
-        }
-        if let (Some(expected), Some(actual)) = (sha256_of(listed), sha256_of(found.file))
+        let is_list_itself = found.file.path == &*list_path;
+        if let Some((expected, actual)) = digests(listed, found)
             && expected != actual
+            && !is_list_itself
         {
             let (actual, expected, name) = (hex(actual), hex(expected), escaped_short(&member.path));
             let message = format!("the SHA-256 is {actual}, but the checksum list {name} states {expected}");
@@ -129,13 +153,21 @@ fn compare_list(member: &MemberEvidence, disk: &Disk<'_>, has_all_files: bool, f
         }
     }
 
-    if not_found > 0 {
-        let listed = to_u64(relative_files.len().saturating_add(list.absolute.len())).saturating_add(list.outside);
+    let mut add_note =
+        |message: String| faults.add_with_severity(member, &code::CHECKSUM_NOT_COMPARED, Some(Severity::Info), message);
+    if let Some(first) = not_found.first() {
+        let listed_count = list.files.len().saturating_add(list.absolute.len());
+        let (count, first) = (not_found.len(), escaped_short(first));
         let reason = match has_all_files {
-            true => "they are not in the archive",
+            true => "they were not found in the archive",
             false => "veritar kept no digests for them; use a rule file with `[[checksums]]` to compare them",
         };
-        let message = format!("{not_found} of {listed} listed files were not compared, because {reason}");
-        faults.add_with_severity(member, &code::CHECKSUM_NOT_COMPARED, Some(Severity::Info), message);
+        add_note(format!("{count} of {listed_count} listed files, such as {first}, were not compared: {reason}"));
+    }
+    if list.outside > 0 {
+        add_note(format!("{} listed files were not compared: their paths point outside the archive", list.outside));
+    }
+    if let Some(fault) = member.result.faults().first() {
+        add_note(format!("the member is named like a checksum list, but could not be fully used: {}", fault.message));
     }
 }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use veritar_core::{parent_path, unix_name};
 
 use super::disk::{Disk, ancestors, joined};
-use super::{ChecksumList, FileContent, FileTable};
+use super::{FileContent, FileTable};
 
 /// The number of parent directories of the list in which its files are searched.
 const MAX_PARENTS: usize = 16;
@@ -27,19 +27,19 @@ impl Relocation<'_> {
     }
 }
 
-/// Returns the files of the list at `path` with corrected paths.
+/// Returns the `listed` files of the list at `path` with corrected paths.
 ///
 /// If even one listed file is where the list says, the paths are taken to be right, and the result is `None`. It is
 /// also `None` if every attempted correction fails.
-pub(super) fn relocated(path: &[u8], list: &ChecksumList, disk: &Disk<'_>) -> Option<FileTable> {
-    if list.files.iter().any(|file| disk.at(file.path).is_some()) {
+pub(super) fn relocated(path: &[u8], listed: &FileTable, disk: &Disk<'_>) -> Option<FileTable> {
+    if listed.iter().any(|file| disk.at(file.path).is_some()) {
         return None;
     }
 
     let directory = parent_path(path);
     // The parser has put the list's directory in front of each name. Remove it again, and convert Windows paths.
     let names: Vec<Cow<'_, [u8]>> =
-        list.files.iter().map(|file| unix_name(below(file.path, directory).unwrap_or(file.path))).collect();
+        listed.iter().map(|file| unix_name(below(file.path, directory).unwrap_or(file.path))).collect();
 
     // Try the list's own directory, first with the full names and then without their common prefix. After that, try
     // each parent directory. The first candidate that finds any file is used.
@@ -54,7 +54,7 @@ pub(super) fn relocated(path: &[u8], list: &ChecksumList, disk: &Disk<'_>) -> Op
     let relocation = candidates.into_iter().find(finds_a_file)?;
 
     let mut files = FileTable::default();
-    for (file, name) in list.files.iter().zip(&names) {
+    for (file, name) in listed.iter().zip(&names) {
         let new_path = relocation.apply(name);
         match file.content {
             FileContent::Digests(digests) => files.add(&new_path, file.size, 0, digests.iter()),

@@ -9,7 +9,8 @@ use crate::support::random::Random;
 use crate::support::shell::Shell;
 
 /// Commands that write a list for the files in `data`, each with the command that checks the list.
-const LISTS: [(&str, &str); 5] = [
+const LISTS: [(&str, &str); 6] = [
+    ("sha256sum $PWD/data/*/* > data/SHA256SUMS", "sha256sum --check data/SHA256SUMS"),
     ("cd data; sha256sum */* > SHA256SUMS", "cd data; sha256sum --check SHA256SUMS"),
     ("cd data; sha256sum --tag */* > Backup.SHA256", "cd data; sha256sum --check Backup.SHA256"),
     ("sha256sum data/*/* > data/sha256sums.txt", "sha256sum --check data/sha256sums.txt"),
@@ -41,7 +42,7 @@ fn summary(findings: &[Value]) -> Vec<(&str, &str)> {
 #[test]
 fn changed_files_are_those_that_sha256sum_rejects() {
     let mut changed_files = 0;
-    for seed in 0..by_tier(10, 100) {
+    for seed in 0..by_tier(12, 120) {
         let mut random = Random::new(seed);
         let (write_list, check_list) = LISTS[usize::try_from(seed).unwrap() % LISTS.len()];
         let shell = Shell::new("mkdir -p data/a data/b");
@@ -52,7 +53,8 @@ fn changed_files_are_those_that_sha256sum_rejects() {
         }
         shell.ok(write_list);
 
-        for path in &paths {
+        // The first file stays intact, because a list with other paths is only used if one of its files matches.
+        for path in &paths[1..] {
             if random.below(4) == 0 {
                 let mut content = shell.read(path);
                 let position = 50 + random.below(content.len() - 50);
@@ -104,8 +106,29 @@ fn a_list_that_was_not_compared_is_mentioned() {
 }
 
 #[test]
-fn a_file_that_is_only_named_like_a_list_causes_no_finding() {
-    let shell = Shell::new("echo 'see the web site' > SHA256SUMS; : > empty.sha256; tar -cf backup.tar *SUMS *.sha256");
+fn a_member_that_is_only_named_like_a_list_gets_a_note() {
+    for content in ["", "see the web site"] {
+        let shell = Shell::new(&format!("printf '{content}' > SHA256SUMS; echo bread > a; tar -cf backup.tar a *SUMS"));
+        let (verdict, findings) = verify(&shell, "--allow-unknown backup.tar");
+        assert_eq!((verdict.as_str(), summary(&findings)), ("pass", vec![("checksum/not-compared", "info")]));
+    }
+}
+
+#[test]
+fn a_list_is_not_applied_to_an_unrelated_file_of_the_same_name() {
+    let shell = Shell::new(
+        "mkdir -p home/Downloads; echo mine > home/README; cd home/Downloads
+        echo theirs > README; sha256sum README > SHA256SUMS; rm README; tar -cf ../../backup.tar -C ../.. home",
+    );
+    let (_, findings) = verify(&shell, "--allow-unknown backup.tar");
+    assert_eq!(summary(&findings), [("checksum/not-compared", "info")]);
+}
+
+#[test]
+fn an_appended_list_replaces_the_earlier_one() {
+    let shell = Shell::new(CHANGED_BACKUP);
+    shell.ok("cd data; sha256sum a b > SHA256SUMS; tar -rf ../backup.tar SHA256SUMS");
+    shell.ok("mkdir restored; cd restored; tar -xf ../backup.tar; sha256sum --check SHA256SUMS");
     assert_eq!(verify(&shell, "--allow-unknown backup.tar"), ("pass".to_owned(), Vec::new()));
 }
 
