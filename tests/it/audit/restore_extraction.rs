@@ -88,7 +88,8 @@ fn the_steps_decrypt_with_passphrases_and_keys() {
     pack(machine, GPG, &tar, "passphrase.tar.gpg");
     pack(machine, "gpg --batch --encrypt --recipient owner", &tar, "key.tar.gpg");
     pack(machine, &format!("{for_other} | {GPG}"), &tar, "both.tar.gpg");
-    run(machine, "gpgconf --kill all && rm -r gnupg");
+    // The agent removes its sockets while it exits, so `rm` may no longer find them.
+    run(machine, "gpgconf --kill all && rm -rf gnupg");
     let unprotected = Message {
         passphrase: PASSPHRASE.as_bytes(),
         chunks: Chunks::OneByteFirst,
