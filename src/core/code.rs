@@ -1123,7 +1123,7 @@ codes! {
         "Get an intact copy of the archive. If there is none, run the backup again and check the disks.";
     CHECKSUM_DIFFERS = "checksum/differs", Warning, Fail,
         "file differs from a checksum list that no rule requires",
-        "The archive contains a checksum list, such as `SHA256SUMS`, and this file does not match it. If the list was written for this backup, the file is damaged. However, the list may also be older than the file, and veritar cannot tell which is the case.",
+        "The archive contains a checksum list, such as `SHA256SUMS`, and this file does not match it. If the list was written for this backup, the file is damaged. However, the list may also be outdated or belong to something else. Either the file is not older than the list, or most files of the archive are on no list.",
         "Compare the file with its original. If your backup job writes the list, add `--severity checksum/differs=error`, so that such a backup fails. If the list is outdated, delete it or write it again.";
     CHECKSUM_MISSING = "checksum/missing", Error, Fail,
         "listed file is missing from the archive",

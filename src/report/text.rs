@@ -13,7 +13,7 @@ use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::document::Overall;
-use veritar_verify::{Outcome, PARTS_DETAIL, Verdict};
+use veritar_verify::{Outcome, PARTS_DETAIL, Verdict, suggests_data_loss};
 
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
@@ -229,8 +229,16 @@ pub(crate) fn lacks_only_rules(outcome: &Outcome) -> bool {
     let has_no_rules = severity_of_missing_rules(outcome) == Some(Severity::Error);
     // Codes whose severity the user cannot lower (`is_fixed`) report damaged or unread data. A warning with such a code
     // is therefore a real problem.
-    let is_harmless_warning = |finding: &Finding| finding.severity == Severity::Warning && !finding.code.is_fixed();
+    let is_harmless_warning = |finding: &Finding| {
+        finding.severity == Severity::Warning && !finding.code.is_fixed() && !suggests_data_loss(finding)
+    };
     has_no_rules && problems.all(|finding| *finding.code == code::RULES_NONE || is_harmless_warning(finding))
+}
+
+/// Returns what a report says instead of "intact" if a warning casts doubt on that.
+pub(crate) fn doubt(outcome: &Outcome) -> Option<String> {
+    let is_doubt = |finding: &&Finding| finding.severity == Severity::Warning && suggests_data_loss(finding);
+    outcome.findings.iter().find(is_doubt).map(|finding| format!("possibly damaged ({})", finding.code.id))
 }
 
 /// Whether no rules match the archive, and its receipt makes up for that.
@@ -260,6 +268,7 @@ pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     }
     let rule_sets: Vec<&str> = outcome.rules.iter().map(|applied| applied.id.as_str()).collect();
     let rules = match rule_sets.as_slice() {
+        [] | [ARCHIVE_ONLY] if let Some(doubt) = doubt(outcome) => format!("archive {doubt}, completeness not checked"),
         [] if relies_on_receipt(outcome) => "archive intact as published, completeness not checked".to_owned(),
         [] => "no rule set applied".to_owned(),
         [ARCHIVE_ONLY] => match checked_content(outcome) {
@@ -397,12 +406,17 @@ fn fact_label(name: &str) -> String {
 }
 
 /// Whether a changed file would go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
-/// compare it with, and no rules for its content.
+/// compare it with, and no rules for its content. A checksum list that has revealed a changed file also counts.
 pub(crate) fn has_no_checksums(outcome: &Outcome) -> bool {
     let is_tar = outcome.layers.last().is_some_and(|layer| layer.format == "tar");
     let has_content_rules = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
+    let has_found_change = outcome
+        .findings
+        .iter()
+        .any(|finding| [&code::CHECKSUM_DIFFERS, &code::CHECKSUM_MISMATCH].contains(&finding.code));
     is_tar
         && !has_content_rules
+        && !has_found_change
         && outcome.compared.is_empty()
         && outcome.layers.iter().all(|layer| layer.integrity.is_none())
 }

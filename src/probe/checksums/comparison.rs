@@ -480,6 +480,14 @@ impl Faults {
         self.push(ComparedFault { member, ..ComparedFault::new(code, message) });
     }
 
+    /// Adds a fault that says why files of the list at `path` and `offset` were not compared.
+    pub(super) fn add_not_compared(&mut self, path: &[u8], offset: u64, severity: Severity, message: String) {
+        let mut fault = ComparedFault::new(&code::CHECKSUM_NOT_COMPARED, message);
+        fault.member = Some((path.to_vec(), Some(offset)));
+        fault.fault.severity = Some(severity);
+        self.push(fault);
+    }
+
     pub(super) fn into_kept(self) -> Vec<ComparedFault> {
         self.kept
     }

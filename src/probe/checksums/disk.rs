@@ -228,6 +228,11 @@ impl RestoredFile<'_> {
         }
     }
 
+    /// Returns the offset of the member that holds the content, if this file is a hard link to it.
+    pub(crate) fn hard_link_target(&self) -> Option<u64> {
+        (self.origin.offset != self.file.offset).then_some(self.origin.offset)
+    }
+
     /// Returns the prefix for a message about this file. A file in an inner archive must be named in the message,
     /// because the location only names the inner archive.
     pub(crate) fn subject(&self) -> String {

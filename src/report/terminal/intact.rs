@@ -17,7 +17,7 @@ use veritar_verify::{Integrity, Layer, Outcome};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
 use crate::text::{
-    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, has_no_checksums, relies_on_receipt, styled_verdict,
+    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, has_no_checksums, relies_on_receipt, styled_verdict,
 };
 
 /// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
@@ -33,6 +33,7 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Res
     let warnings = warnings(outcome);
     let result = match warnings.len() {
         0 => "no problems found".to_owned(),
+        _ if doubt(outcome).is_some() => "possibly damaged (see --verbose)".to_owned(),
         count => format!("{} (see --verbose)", counted(count, "warning")),
     };
     write_verdict(out, outcome, &result)?;
@@ -77,7 +78,8 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io
     if let count @ 2.. = outcome.parts().len() {
         results.push(counted(count, "part"));
     }
-    results.push(if ids.is_empty() { "intact".to_owned() } else { format!("passes {}", ids.join(", ")) });
+    let condition = doubt(outcome).unwrap_or_else(|| "intact".to_owned());
+    results.push(if ids.is_empty() { condition } else { format!("passes {}", ids.join(", ")) });
     if relies_on_receipt(outcome) {
         results.push("completeness not checked".to_owned());
     }

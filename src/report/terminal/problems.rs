@@ -12,7 +12,7 @@ use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
-use veritar_verify::{Outcome, Verdict};
+use veritar_verify::{Outcome, Verdict, suggests_data_loss};
 
 use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
@@ -50,6 +50,11 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result
 
     let mut shown = select(&problems);
     shown.extend(outcome.findings.iter().filter(|finding| is_about_repair(finding) && finding.severity < severity));
+    // If no error shows damage, the user must see the warning that suggests it before accepting the archive.
+    if outcome.verdict == Verdict::Inconclusive && severity == Severity::Error {
+        let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+        shown.extend(warnings.filter(|finding| suggests_data_loss(finding)).take(1));
+    }
     let mut explanations = Explanations::default();
     for finding in &shown {
         write_message(out, finding)?;

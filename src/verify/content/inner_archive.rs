@@ -20,6 +20,7 @@ use crate::digest::HashAlgorithms;
 use crate::document::Database;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
+use crate::outcome::suggests_data_loss;
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
@@ -33,10 +34,6 @@ const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 /// reports them. Any other finding of a rule only means that the inner archive lacks a file, which may be stored in the
 /// outer archive instead.
 const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar", "zip"];
-
-/// Warnings that data may have been lost. Other warnings about an inner archive are advice, and are not passed on.
-const LOSS_WARNINGS: &[&code::Code] =
-    &[&code::CHECKSUM_DIFFERS, &code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::TAR_LONG_PADDING];
 
 /// The options for the archives inside an archive.
 pub(super) struct InnerOptions {
@@ -214,7 +211,7 @@ impl InnerArchive {
                 continue;
             }
             let runs_commands = finding.code == &code::SQL_RUNS_COMMANDS;
-            if finding.code.area() == "content" || runs_commands || LOSS_WARNINGS.contains(&finding.code) {
+            if finding.code.area() == "content" || runs_commands || suggests_data_loss(&finding) {
                 damage.push(to_fault(finding));
                 continue;
             }
@@ -269,7 +266,7 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
     };
     let has_no_faults = result.content.is_none();
     if has_no_faults {
-        let warnings = read.all_findings().filter(|finding| LOSS_WARNINGS.contains(&finding.code));
+        let warnings = read.all_findings().filter(|finding| suggests_data_loss(finding));
         result.set_faults(warnings.cloned().map(to_fault));
     }
     result.is_encrypted = is_encrypted;

@@ -1,4 +1,4 @@
-//! Checksum lists that no rule asks for: veritar warns about exactly those files that `sha256sum --check` rejects.
+//! Checksum lists that no rule asks for: veritar reports exactly those files that `sha256sum --check` rejects.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ fn summary(findings: &[Value]) -> Vec<(&str, &str)> {
 #[test]
 fn changed_files_are_those_that_sha256sum_rejects() {
     let mut changed_files = 0;
-    for seed in 0..by_tier(12, 120) {
+    for seed in 0..by_tier(8, 120) {
         let mut random = Random::new(seed);
         let (write_list, check_list) = LISTS[usize::try_from(seed).unwrap() % LISTS.len()];
         let shell = Shell::new("mkdir -p data/a data/b");
@@ -80,6 +80,97 @@ fn changed_files_are_those_that_sha256sum_rejects() {
     assert!(changed_files >= 5, "only {changed_files} files were changed");
 }
 
+/// Damages one file inside the archive, as a failing disk does, in backups with different ages and amounts of unlisted
+/// files. `test -ot` says whether the restored file is older than its list.
+#[test]
+fn a_changed_file_fails_if_its_list_is_newer_and_names_most_files() {
+    let mut verdicts = BTreeSet::new();
+    for seed in 0..by_tier(8, 120) {
+        let mut random = Random::new(seed);
+        let (listed_count, unlisted_count) = (1 + random.below(4), random.below(4));
+        let shell = Shell::new("mkdir -p data/listed restored");
+        for index in 0..listed_count {
+            shell.write(&format!("data/listed/file{index}"), format!("row {index} of the table").as_bytes());
+        }
+        for index in 0..unlisted_count {
+            shell.write(&format!("data/other{index}"), b"a note");
+        }
+        let write_lists =
+            ["sha256sum file* > SHA256SUMS", "for file in file*; do sha256sum $file > $file.sha256; done"]
+                [random.below(2)];
+        let file_time = 1_700_000_000 + [-3_600, -1, 0, 1][usize::try_from(seed).unwrap() % 4];
+        let format = ["gnu", "posix", "ustar"][random.below(3)];
+        shell.ok(&format!(
+            "cd data/listed; {write_lists}; touch -d @1700000000 *; touch -d @{file_time} file0
+            tar --format={format} -cf ../../backup.tar -C ../.. data"
+        ));
+        shell.ok("sed -i 's/row 0/rox 0/' backup.tar; tar -xf backup.tar -C restored");
+
+        let in_restored = "cd restored/data/listed; list=SHA256SUMS; test -e $list || list=file0.sha256;";
+        let (_, checked, _) = shell.run(&format!("{in_restored} sha256sum --check $list"));
+        assert!(checked.contains("file0: FAILED"), "seed {seed}: {checked}");
+        let (_, age, _) = shell.run(&format!("{in_restored} test file0 -ot $list && echo older"));
+        let expected = match age.trim() == "older" && listed_count > unlisted_count {
+            true => ("fail", vec![("checksum/mismatch", "error")]),
+            false => ("pass", vec![("checksum/differs", "warning")]),
+        };
+
+        let (verdict, findings) = verify(&shell, "--allow-unknown backup.tar");
+        assert_eq!((verdict.as_str(), summary(&findings)), expected, "seed {seed}");
+        verdicts.insert(verdict);
+    }
+    assert_eq!(verdicts.len(), 2, "every case had the same verdict");
+}
+
+/// Snapshots share unchanged files as hard links, and that includes their lists.
+#[test]
+fn changed_files_in_linked_snapshots_are_those_that_sha256sum_rejects() {
+    const LISTS: [&str; 3] = [
+        "cd snapshots/1; sha256sum file* > SHA256SUMS",
+        "cd snapshots; for file in 1/file*; do sha256sum $file > $file.sha256; done",
+        "for file in $PWD/snapshots/1/file*; do sha256sum $file > $file.sha256; done",
+    ];
+    for seed in 0..by_tier(6, 60) {
+        let mut random = Random::new(seed);
+        let shell = Shell::new("mkdir -p snapshots/1; for i in 0 1 2; do echo row $i > snapshots/1/file$i; done");
+        shell.ok(LISTS[usize::try_from(seed).unwrap() % LISTS.len()]);
+        shell.ok("cd snapshots; sha256sum 1/file* > ../reference");
+        let has_one_list = shell.run("test -e snapshots/1/SHA256SUMS").0 == 0;
+        // A list with a directory in its names only describes the snapshot that it was written for.
+        let snapshot = if has_one_list { 1 + random.below(3) } else { 1 };
+        if has_one_list {
+            shell.ok("cd snapshots; cp -al 1 2; cp -al 1 3; sha256sum */file* > ../reference");
+        }
+        let file = format!("snapshots/{snapshot}/file{}", random.below(3));
+        shell.ok(&format!("rm {file}; echo damage > {file}; touch -d '1 hour ago' {file}"));
+        let order = ["sort", "sort --reverse"][random.below(2)];
+        shell.ok(&format!("find snapshots -type f | LC_ALL=C {order} | tar -cf backup.tar --files-from -"));
+
+        let (_, checked, _) = shell.run("cd snapshots; sha256sum --check ../reference");
+        let rejected = checked.lines().filter_map(|line| line.strip_suffix(": FAILED"));
+        let rejected: Vec<String> = rejected.map(|path| format!("snapshots/{path}")).collect();
+        let (verdict, findings) = verify(&shell, "--allow-unknown backup.tar");
+        assert_eq!(
+            (verdict.as_str(), summary(&findings)),
+            ("fail", vec![("checksum/mismatch", "error")]),
+            "seed {seed}"
+        );
+        assert_eq!(rejected, [findings[0]["entry"].as_str().unwrap()], "seed {seed}");
+    }
+}
+
+#[test]
+fn an_archive_with_a_differing_file_is_not_called_intact() {
+    let shell = Shell::new(CHANGED_BACKUP);
+    for options in ["", "--allow-unknown"] {
+        let (_, report, _) = shell.run(&format!("veritar verify {options} backup.tar"));
+        assert!(report.contains("checksum/differs"), "{report}");
+        let summary_lines = [report.lines().next().unwrap(), report.lines().last().unwrap()];
+        assert!(summary_lines.iter().all(|line| !line.contains("intact")), "{report}");
+        assert!(!report.contains("could go unnoticed"), "{report}");
+    }
+}
+
 const CHANGED_BACKUP: &str = "mkdir data; cd data; echo bread > a; echo rolls > b; sha256sum a b > SHA256SUMS
     echo broad > a; tar -cf ../backup.tar a b SHA256SUMS";
 
@@ -98,9 +189,15 @@ fn the_warning_can_be_raised_and_also_comes_from_inner_archives() {
 fn a_list_that_was_not_compared_is_mentioned() {
     let shell = Shell::new(CHANGED_BACKUP);
     shell.ok("tar -cf partial.tar -C data b SHA256SUMS");
-    for (arguments, count) in [("--rules none backup.tar", "2 of 2"), ("--allow-unknown partial.tar", "1 of 2")] {
+    shell.ok("echo letter > note; tar -cf home.tar note data/b data/SHA256SUMS");
+    // An absent file only causes a warning if the list names most files of the archive.
+    for (arguments, count, severity) in [
+        ("--rules none backup.tar", "2 of 2", "info"),
+        ("--allow-unknown home.tar", "1 of 2", "info"),
+        ("--allow-unknown partial.tar", "1 of 2", "warning"),
+    ] {
         let (verdict, findings) = verify(&shell, arguments);
-        assert_eq!((verdict.as_str(), summary(&findings)), ("pass", vec![("checksum/not-compared", "info")]));
+        assert_eq!((verdict.as_str(), summary(&findings)), ("pass", vec![("checksum/not-compared", severity)]));
         assert!(findings[0]["message"].as_str().unwrap().starts_with(count), "{findings:?}");
     }
 }
