@@ -15,6 +15,7 @@ fn listen_at_default_address(registry: &Registry, folder: &Path) {
 }
 
 #[test]
+#[ignore = "nightly: restores and starts two registries"]
 fn a_registry_comes_back_to_its_own_folder() {
     let test = "audit::restore_registry::a_registry_comes_back_to_its_own_folder";
     let Some(original) = storage(test).filter(|_| program(test, "bash") && program(test, "curl")) else { return };

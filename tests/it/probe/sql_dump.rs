@@ -162,7 +162,7 @@ fn dumps_by_mariadb() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let output = Command::new("bash")
+    let output = Command::new("/bin/bash")
         .args(["-e", "-c", MARIADB])
         .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin")
         .current_dir(folder.path())

@@ -28,7 +28,9 @@ fn instructions(name: &str, content: &[u8]) -> u64 {
     let directory = scratch();
     std::fs::write(directory.path().join(name), content).unwrap();
     let mut valgrind = wrapper("valgrind");
-    valgrind.args(["--tool=callgrind", env!("CARGO_BIN_EXE_veritar")]).current_dir(directory.path());
+    valgrind
+        .args(["--tool=callgrind", "--demangle=no", "--separate-recs=1", env!("CARGO_BIN_EXE_veritar")])
+        .current_dir(directory.path());
     let output = valgrind.args(["verify", "--allow-unknown", "--threads", "1", name]).output().unwrap();
 
     let stderr = String::from_utf8(output.stderr).unwrap();

@@ -453,7 +453,7 @@ fn reports_every_escape_of_the_naive_extractor() {
     let sandbox = Sandbox::new();
     let before = sandbox.outside();
     let (escaped, safe) = (Cell::new(0), Cell::new(0));
-    let result = runner(300).run(&archives(), |members| {
+    let result = runner(by_tier(100, 300)).run(&archives(), |members| {
         let members = with_canary_path(&members, &sandbox.outer);
         let is_reported = is_reported(&specs(&members));
         safe.set(safe.get() + u32::from(!is_reported));
@@ -469,7 +469,12 @@ fn reports_every_escape_of_the_naive_extractor() {
         panic!("{error}");
     }
     // Both cases occur often enough.
-    assert!(escaped.get() > 30 && safe.get() > 60, "{} escaped, {} safe", escaped.get(), safe.get());
+    assert!(
+        escaped.get() > by_tier(10, 30) && safe.get() > by_tier(20, 60),
+        "{} escaped, {} safe",
+        escaped.get(),
+        safe.get()
+    );
 }
 
 #[test]

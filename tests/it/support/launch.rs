@@ -2,6 +2,7 @@
 //!
 //! A test that needs another variable sets it on the returned command.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -18,10 +19,18 @@ pub fn veritar() -> Command {
 
 /// A command for a program that starts veritar, such as `sh` or `strace`. It has the same environment as [`veritar`].
 pub fn wrapper(program: &str) -> Command {
-    clean_command(program)
+    // If a command with its own environment has to search `PATH`, the standard library starts it with `fork` instead of
+    // `posix_spawn`. That copies the page tables of the whole test process, and slows down every running test.
+    clean_command(find_program(program).unwrap_or_else(|| program.into()))
 }
 
-fn clean_command(program: &str) -> Command {
+/// Returns the path of the first file in `PATH` with this name.
+pub fn find_program(name: &str) -> Option<PathBuf> {
+    let search_path = std::env::var_os("PATH")?;
+    std::env::split_paths(&search_path).map(|directory| directory.join(name)).find(|path| path.is_file())
+}
+
+fn clean_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_clear().stdin(Stdio::null());
 

@@ -56,8 +56,7 @@ const OPTIONAL_PROGRAMS: &[&str] = &["node_modules/.bin/azurite-blob"];
 
 /// Whether a program is installed. If it is not, see [`report_missing_program`].
 pub fn program(test: &str, name: &str) -> bool {
-    let is_installed = std::env::var_os("PATH")
-        .is_some_and(|path| std::env::split_paths(&path).any(|directory| directory.join(name).is_file()));
+    let is_installed = launch::find_program(name).is_some();
     if !is_installed {
         report_missing_program(test, name);
     }

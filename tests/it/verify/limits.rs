@@ -175,8 +175,8 @@ why = "each tells how its container was set up"
 
 #[test]
 fn ratio_limit_stops_decompression() {
-    // gzip compresses 256 MiB of zeros to about a thousandth.
-    let bytes: u64 = 256 << 20;
+    // gzip compresses zeros to about a thousandth.
+    let bytes: u64 = crate::support::by_tier(64, 256) << 20;
     let mut tar = Tarball::default().header(&Header { name: b"zeros", size: octal(bytes), ..Header::default() });
     tar.0.resize(tar.0.len() + usize::try_from(bytes).unwrap(), 0);
     let packed = veritar_testkit::gzip(&tar.end());

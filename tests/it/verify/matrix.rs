@@ -466,8 +466,8 @@ fn cells(folder: &Path) -> Vec<Cell> {
         // This also starts gpg's agent, before several threads would.
         assert!(!unwrap(wrapper, &home, &path).0, "{} cannot read the undamaged backup", wrapper.read[0]);
         let damages = damage::wrapped(wrapper.column, &bytes, wrapper.marks).into_iter().enumerate();
-        // Every day, each wrapper gets a quarter of the rows, and the next wrapper gets the next quarter.
-        let is_sampled = |row: usize| (row + goods.len()).is_multiple_of(by_tier(4, 1));
+        // Every day, each wrapper gets an eighth of the rows, and the next wrapper gets the next eighth.
+        let is_sampled = |row: usize| (row + goods.len()).is_multiple_of(by_tier(8, 1));
         let chosen = damages.filter(|(row, damaged)| is_sampled(*row) || is_listed(damaged));
         add(WRAPPED, Some(wrapper), chosen.map(|(_, damaged)| damaged).collect());
     }

@@ -146,6 +146,7 @@ fn edited_dumps_pass_only_with_all_evidence() {
 }
 
 #[test]
+#[ignore = "nightly: starts a PostgreSQL server for one message"]
 fn an_object_that_is_created_twice_fails_with_its_line() {
     if !can_restore_dumps("an_object_that_is_created_twice_fails_with_its_line") {
         return;

@@ -148,6 +148,7 @@ impl<'a> Original<'a> {
 }
 
 #[test]
+#[ignore = "nightly: starts three PostgreSQL servers"]
 fn a_cluster_and_a_database_are_restored() {
     const TEST: &str = "a_cluster_and_a_database_are_restored";
     if !can_restore_dumps(TEST) {

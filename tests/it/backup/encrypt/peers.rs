@@ -27,7 +27,8 @@ fn gzip_and_zstd_decompress_the_archive() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("archive");
     let content: Vec<u8> = noise(3_000_000).into_iter().map(|byte| byte & 0x1f).collect();
-    let cases = [("gzip", Compression::Gzip(1)), ("gzip", Compression::Gzip(9)), ("zstd", Compression::Zstd(19))];
+    let high_zstd = Compression::Zstd(by_tier(9, 19));
+    let cases = [("gzip", Compression::Gzip(1)), ("gzip", Compression::Gzip(9)), ("zstd", high_zstd)];
     for (name, compression) in cases.into_iter().chain([("zstd", Compression::Zstd(1))]) {
         if !program("gzip_and_zstd_decompress_the_archive", name) {
             continue;

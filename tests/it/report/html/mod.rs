@@ -122,6 +122,7 @@ fn a_damaged_archive_is_explained() {
 }
 
 #[test]
+#[ignore = "nightly: starts a browser for one layout"]
 fn eight_products_fit_on_the_page() {
     const TEST: &str = "eight_products_fit_on_the_page";
     if !program(TEST, "chromium") {
