@@ -20,6 +20,7 @@ fn run(day: &str, verdict: &str, archive: &Path) -> String {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn the_last_rehearsal_of_each_part_counts() {
     let folder = scratch();
     let path = |name: &str| folder.path().join(name);

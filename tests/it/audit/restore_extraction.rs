@@ -71,6 +71,7 @@ fn only_the_images_are_extracted_and_the_step_can_be_repeated() {
 }
 
 #[test]
+#[ignore = "nightly: compares many cases with other programs"]
 fn the_steps_decrypt_with_passphrases_and_keys() {
     if !["bash", "gpg"].iter().all(|name| program("audit::restore_extraction", name)) {
         return;

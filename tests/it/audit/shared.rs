@@ -42,6 +42,7 @@ pub fn verified(out: &str) -> usize {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn merged_results_equal_those_of_one_run() {
     let (folder, passphrase) = (scratch(), passphrase());
     let results = folder.path().to_str().unwrap();

@@ -235,6 +235,7 @@ fn secrets_on_stdin_are_not_in_arguments_or_environment() {
 }
 
 #[test]
+#[ignore = "nightly: needs a large input"]
 fn stdin_is_written_completely_and_closed() {
     // More than a pipe holds.
     let long = Secret::new(b"0123456789abcdef".repeat(100_000));

@@ -233,6 +233,7 @@ fn secrets_in_responses_are_redacted() {
 
 /// Every status in the response to every kind of request.
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn every_http_status_has_a_message() {
     for (status, next_step) in [
         (204_u16, "check that this is the address of UCP"),

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::backup::swarm::Machine;
 use crate::support::launch::{VERITAR, run, veritar, wrapper};
-use crate::support::{at, by_tier, passphrase, program, scratch};
+use crate::support::{at, passphrase, program, scratch};
 use veritar_testkit::tarball::{Header, Tarball, octal};
 
 /// Runs a shell command in `folder`, and returns its output. `diff` ends with 1 where files differ.
@@ -401,8 +401,9 @@ fn archives_that_cannot_be_trusted_are_never_the_same() {
 
 /// 200,000 members on each side, within the memory that the documentation states.
 #[test]
+#[ignore = "nightly: needs a large input"]
 fn memory_grows_with_one_side_only() {
-    let (members, kilobytes) = by_tier((50_000, 30_000), (200_000, 90_000));
+    let (members, kilobytes) = (200_000, 90_000);
     let folder = scratch();
     let mut file = std::io::BufWriter::new(fs::File::create(folder.path().join("many.tar")).unwrap());
     for number in 0..members {

@@ -207,6 +207,7 @@ fn nothing_is_written_into_an_archive_through_a_redirection() {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn a_verdict_to_closed_output_is_an_error() {
     let (good, bad) = (at("good/ucp-mke-3.4.5.tar"), at("bad/ucp-without-key.tar.gz"));
     let exit = |shell: &str| {

@@ -37,6 +37,7 @@ fn secret(folder: &Path, name: &str, content: &str) -> PathBuf {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn archives_are_read_with_either_reading_of_the_file() {
     if !program("cli::passphrase_files::archives_are_read_with_either_reading_of_the_file", "gpg") {
         return;

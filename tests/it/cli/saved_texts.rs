@@ -164,6 +164,7 @@ fn plans_are_read() {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn variables_that_are_set_to_nothing_are_unset() {
     let (folder, archive) = (scratch(), at(GOOD));
     let config = folder.path().join("veritar.toml");

@@ -358,6 +358,7 @@ fn flipped_bits_never_change_verified_content() {
 }
 
 #[test]
+#[ignore = "nightly: needs a large input"]
 fn a_million_empty_members_are_read_with_few_findings() {
     let lzip = empty_lzip_member();
     for (name, empty, times) in [
@@ -382,6 +383,7 @@ fn empty_lzip_member() -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "nightly: needs a large input"]
 fn bombs_of_any_format_stop_at_the_ratio_limit() {
     let mut limits = Limits::default();
     limits.ratio_after_bytes = 1 << 18;

@@ -263,6 +263,7 @@ fn xz(arguments: &[&str], content: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "nightly: needs a large input"]
 fn streams_with_several_blocks_written_by_xz() {
     if !program("streams_with_several_blocks_written_by_xz", "xz") {
         return;
@@ -290,7 +291,7 @@ fn streams_with_several_blocks_written_by_xz() {
             if has_no_check { Integrity::Absent } else { Integrity::Verified },
             "{arguments:?}"
         );
-        for at in (40..packed.len()).step_by(packed.len() / by_tier(2, 12)) {
+        for at in (40..packed.len()).step_by(packed.len() / 12) {
             let mut bytes = packed.clone();
             bytes[at] ^= 0x10;
             compare_threads(&format!("{arguments:?} flipped at {at}"), &bytes, &limits);

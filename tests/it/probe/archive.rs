@@ -36,6 +36,7 @@ fn has_error(result: &ProbeResult) -> bool {
 }
 
 #[test]
+#[ignore = "nightly: tries many combinations"]
 fn reports_the_same_as_verify() {
     let mut compared = 0;
     for folder in ["good", "odd", "bad", "kept"] {

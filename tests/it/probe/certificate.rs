@@ -32,6 +32,7 @@ fn now() -> i64 {
 type Case = (&'static str, Vec<u8>, &'static [&'static str], Option<u64>);
 
 #[test]
+#[ignore = "nightly: compares many cases with other programs"]
 fn facts_agree_with_openssl() {
     let Some(openssl) = Openssl::new("facts_agree_with_openssl") else { return };
     let names = "subjectAltName=DNS:example.org,DNS:*.example.org,IP:10.1.2.3,IP:2001:db8::1,email:a@example.org,\
@@ -112,12 +113,7 @@ fn facts_agree_with_openssl() {
         ),
         ("ed25519", "-algorithm ED25519", "", "Ed25519", "Ed25519", &[]),
         ("ed448", "-algorithm ED448", "", "Ed448", "Ed448", &["certificate/unknown-algorithm"]),
-    ]
-    .into_iter()
-    .step_by(by_tier(3, 1))
-    // Generating a key of 4,096 bits takes seconds.
-    .filter(|(kind, ..)| crate::support::is_nightly() || *kind != "rsa512")
-    {
+    ] {
         let extensions = format!("{names}basicConstraints=CA:FALSE\n");
         let subject = "/C=DE/O=Example~\u{e4}\u{f6}/CN=host.example.org";
         openssl.certificate_signed(kind, how, subject, &extensions, None, sign);

@@ -190,6 +190,7 @@ fn verdict(snapshot: &[u8]) -> Verdict {
 
 /// Snapshots of a store that is written to while they are taken, also after a restore.
 #[test]
+#[ignore = "nightly: starts a real etcd"]
 fn snapshots_of_a_busy_store_are_valid() {
     let test = "etcd_damage_live::snapshots_of_a_busy_store_are_valid";
     if !program(test, "etcd") || !program(test, "etcdctl") {

@@ -220,6 +220,7 @@ fn damage_wal(server: &Server) {
 }
 
 #[test]
+#[ignore = "nightly: starts a PostgreSQL server and makes many backups"]
 fn parts_and_checksums_must_be_there() {
     let Some(server) = Server::start("parts_and_checksums_must_be_there") else { return };
     server.shell(
@@ -417,6 +418,7 @@ fn backups_of_every_version() {
 
 /// Dumps that are complete, and restore nothing or only in part.
 #[test]
+#[ignore = "nightly: starts a PostgreSQL server and makes many backups"]
 fn useless_dumps_are_pointed_out() {
     let Some(server) = Server::start("useless_dumps_are_pointed_out") else { return };
     server.shell(
@@ -435,10 +437,8 @@ fn useless_dumps_are_pointed_out() {
         ("--schema crm", ""),
         ("", ""),
     ];
-    for (index, (options, expected)) in cases.into_iter().enumerate() {
-        // Every day, each case is dumped as SQL and in one of the three archive formats.
-        let archive_formats = ["custom", "tar", "directory"].into_iter().cycle().skip(index).take(by_tier(1, 3));
-        for format in std::iter::once("plain").chain(archive_formats) {
+    for (options, expected) in cases {
+        for format in ["plain", "custom", "tar", "directory"] {
             server.shell(&match format {
                 "directory" => {
                     format!("rm -rf folder; pg_dump --format directory --file folder {options}; tar cf dump folder")
@@ -467,6 +467,7 @@ fn useless_dumps_are_pointed_out() {
 }
 
 #[test]
+#[ignore = "nightly: starts a PostgreSQL server and makes many backups"]
 fn dumps_must_have_all_data_files() {
     let Some(server) = Server::start("dumps_must_have_all_data_files") else { return };
     server.shell(

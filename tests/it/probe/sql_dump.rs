@@ -46,6 +46,7 @@ fn assert_only_whole(name: &str, dump: &[u8], end: &str) {
 }
 
 #[test]
+#[ignore = "nightly: starts a PostgreSQL server and makes many backups"]
 fn dumps_by_postgres() {
     let Some(server) = Server::start("dumps_by_postgres") else { return };
     server.shell(

@@ -188,6 +188,7 @@ fn run_mtree(spec: &[u8], folder: &Path) -> (bool, String) {
 }
 
 #[test]
+#[ignore = "nightly: compares many cases with other programs"]
 fn netbsd_mtree_finds_only_real_differences() {
     let test = "netbsd_mtree_finds_only_real_differences";
     if !program(test, "mtree") || !program(test, "tar") {

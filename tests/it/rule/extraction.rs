@@ -534,6 +534,7 @@ archive = tarfile.open(sys.argv[1], errorlevel=0)
 archive.extractall('.', filter='fully_trusted')";
 
 #[test]
+#[ignore = "nightly: compares many cases with other programs"]
 fn real_extractors_only_escape_when_reported() {
     let test = "real_extractors_only_escape_when_reported";
     let installed: Vec<&str> = ["tar", "bsdtar", "python3"].into_iter().filter(|name| program(test, name)).collect();
@@ -542,7 +543,7 @@ fn real_extractors_only_escape_when_reported() {
     let archive = tempfile::NamedTempFile::new().unwrap();
     let name = archive.path().to_str().unwrap();
     let (safe, escaped) = (Cell::new(0), Cell::new(0));
-    let result = runner(by_tier(20, 60)).run(&archives(), |members| {
+    let result = runner(60).run(&archives(), |members| {
         let members = with_canary_path(&members, &sandbox.outer);
         let is_reported = is_reported(&specs(&members));
         fs::write(archive.path(), pack(&specs(&members))).unwrap();
@@ -562,7 +563,7 @@ fn real_extractors_only_escape_when_reported() {
     if let Err(error) = result {
         panic!("{error}");
     }
-    assert!(safe.get() > by_tier(2, 10), "{} safe", safe.get());
+    assert!(safe.get() > 10, "{} safe", safe.get());
     assert!(escaped.get() > 0 || !installed.contains(&"python3"), "no program ever escaped");
 }
 

@@ -12,7 +12,6 @@ use veritar_rule::{
 };
 
 use super::files::{Member, above_info, apply, apply_with, complete, directory, entry, errors, file, set};
-use crate::support::by_tier;
 
 const HEAD: &str = "schema = 1\nid = \"own\"\ntitle = \"own\"\nproduct = \"own\"\n";
 
@@ -305,9 +304,10 @@ fn severities(line: &str, mtime: i64) -> Result<BTreeMap<&'static str, BTreeSet<
 }
 
 #[test]
+#[ignore = "nightly: tries many combinations"]
 fn severities_are_applied_or_refused_for_every_code() {
     let line = STRICT.lines().count() + 1;
-    for code in code::ALL.iter().step_by(by_tier(4, 1)) {
+    for code in code::ALL {
         // Rules may say that their product pads its archives, which these rules do not check.
         if code == &&code::TAR_ZEROS_AT_END {
             continue;

@@ -95,9 +95,10 @@ fn write(files: &[Member], folder: &Path) -> PathBuf {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn verdicts_do_not_depend_on_the_place() {
     let contents = contents("verdicts_do_not_depend_on_the_place");
-    for Content { name, files, is_damaged } in contents.into_iter().step_by(crate::support::by_tier(3, 1)) {
+    for Content { name, files, is_damaged } in contents {
         let folder = scratch();
         let alone = write(&files, &folder.path().join("alone"));
         let among_others = folder.path().join("others");

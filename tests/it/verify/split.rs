@@ -124,6 +124,7 @@ fn counters_can_widen_and_the_first_part_needs_no_suffix() {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn numbered_complete_archives_keep_their_own_verdicts() {
     let shell = site();
     let verdicts = |script: &str| {

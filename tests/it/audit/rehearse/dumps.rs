@@ -7,9 +7,9 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Rehearsals, Report, as_dump, can_restore_dumps};
 use crate::probe::postgres::{Server, all_versions};
+use crate::support::is_root;
 use crate::support::launch::{run, text, wrapper};
 use crate::support::wait::wait_for;
-use crate::support::{by_tier, is_root};
 
 const SQL_ERROR: &str = "rehearse/sql-error";
 const MISSING: &str = "rehearse/missing-data";
@@ -67,18 +67,17 @@ fn rehearse(rehearsals: &Rehearsals, statements: &str, options: &[&str]) -> Repo
 }
 
 #[test]
+#[ignore = "nightly: restores dumps on real servers"]
 fn unedited_dumps_that_cannot_be_restored_fail() {
     const TEST: &str = "unedited_dumps_that_cannot_be_restored_fail";
     let Some(server) = Server::start(TEST).filter(|_| can_restore_dumps(TEST)) else { return };
     let rehearsals = Rehearsals::new();
-    // Every day, all faults are in one database.
-    for faults in FAULTS.chunks(by_tier(FAULTS.len(), 1)) {
-        let statements: String = faults.iter().map(|(statements, _)| *statements).collect();
+    for (index, (statements, sqlstate)) in FAULTS.iter().enumerate() {
         server.shell(&format!(
             "dropdb --if-exists faulty; createdb faulty; psql -Xq -v ON_ERROR_STOP=1 faulty <<'SQL'\n{statements}\nSQL"
         ));
 
-        for format in by_tier(&["custom"][..], &["custom", "plain", "plain --inserts"]) {
+        for format in &["custom", "plain", "plain --inserts"] {
             server.shell(&format!("pg_dump -f out -F {format} faulty; dropdb --if-exists copy; createdb copy"));
             let restore =
                 if *format == "custom" { "pg_restore -e -d copy out" } else { "psql -v ON_ERROR_STOP=1 -f out copy" };
@@ -86,12 +85,12 @@ fn unedited_dumps_that_cannot_be_restored_fail() {
             assert_eq!(run(&["verify", server.path("out").to_str().unwrap()]).0, 0);
 
             let report = rehearsals.report(server.path("out"), &[]);
-            let loses_rows = faults[0] == FAULTS[0];
+            let loses_rows = index == 0;
             report.assert(1, if loses_rows { &[SQL_ERROR, MISSING] } else { &[SQL_ERROR] });
             if loses_rows {
                 assert_eq!(report.rows("public.checked"), (2, Some(0)));
             }
-            assert!(faults.iter().all(|(_, sqlstate)| report.text.contains(sqlstate)), "{}", report.text);
+            assert!(report.text.contains(sqlstate), "{}", report.text);
             assert!(!report.text.contains(SECRET), "{}", report.text);
         }
     }

@@ -244,6 +244,7 @@ fn other_archives_are_inconclusive() {
 }
 
 #[test]
+#[ignore = "nightly: rehearses several restores of a swarm"]
 fn nothing_is_left_after_signals() {
     if !is_possible("audit::rehearse::swarm::nothing_is_left_after_signals", &ENGINE) {
         return;
@@ -252,7 +253,7 @@ fn nothing_is_left_after_signals() {
     let wait = || std::thread::sleep(Duration::from_millis(20));
     // Killed when the directory exists, when the engine runs, and later.
     let signals = [("KILL", 0), ("KILL", 300), ("KILL", 700), ("TERM", 100), ("TERM", 600)];
-    for (signal, delay) in signals.into_iter().step_by(by_tier(3, 1)) {
+    for (signal, delay) in signals {
         let mut process = rehearsals.command(&archive, &[]).process_group(0).spawn().unwrap();
         let prefix = format!("veritar-rehearse-{}-", process.id());
         let has_started = || {
@@ -285,6 +286,7 @@ fn nothing_is_left_after_signals() {
 }
 
 #[test]
+#[ignore = "nightly: rehearses several restores of a swarm"]
 fn a_folder_stands_for_the_newest_archives() {
     if !is_possible("audit::rehearse::swarm::a_folder_stands_for_the_newest_archives", &ENGINE) {
         return;

@@ -106,11 +106,12 @@ fn an_error_at_any_byte_is_returned() {
 
 /// With full buffers in the encoders.
 #[test]
+#[ignore = "nightly: needs a large input"]
 fn an_error_after_megabytes_is_returned() {
     let (encodings, secrets) = encodings();
     let content = noise(9_000_000);
-    for encoding in encodings.into_iter().step_by(by_tier(4, 1)) {
-        for left in [8_500_000, 4_194_304, 1_000].into_iter().take(by_tier(1, 3)) {
+    for encoding in encodings {
+        for left in [8_500_000, 4_194_304, 1_000] {
             let custom = io::Error::new(ErrorKind::QuotaExceeded, "quota exceeded, delete something");
             let (out, output) = Faulty::after(left, custom);
             let mut encoder = encoding.encoder(out).unwrap();

@@ -60,9 +60,10 @@ fn compression_headers_have_no_metadata() {
 }
 
 #[test]
+#[ignore = "nightly: compares many cases with other programs"]
 fn gpg_decrypts_with_a_passphrase() {
     let Some(gpg) = Gpg::start() else { return };
-    for size in [0, 600, by_tier(4_500_000, 9_500_000)] {
+    for size in [0, 600, 9_500_000] {
         let content = noise(size);
         for compression in COMPRESSIONS {
             let inner = encoded(&ArchiveEncoding { compression, encryption: None }, &content, 10_240);

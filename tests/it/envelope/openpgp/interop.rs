@@ -204,6 +204,7 @@ fn reads_what_sequoia_reads() {
 }
 
 #[test]
+#[ignore = "nightly: compares many cases with other programs"]
 fn reads_what_gpg_reads() {
     let Some(folder) = corpora() else { return };
     let Some(gpg) = Gpg::start() else { return };
@@ -232,7 +233,7 @@ fn reads_what_gpg_reads() {
         run("", &["--import"], &file);
     }
     let (mut only, mut both) = (BTreeSet::new(), 0);
-    let messages: Vec<_> = messages(&folder).into_iter().step_by(by_tier(5, 1)).collect();
+    let messages = messages(&folder);
     for (name, path, message) in &messages {
         let passwords = passwords(path);
         // Bad signatures would change the exit code. Keys and detached signatures succeed, without any output.

@@ -90,6 +90,7 @@ fn backups_are_published_in_a_store() {
 }
 
 #[test]
+#[ignore = "nightly: repeats the checks of files in an object store"]
 fn par2_files_are_written_read_and_deleted_in_a_store() {
     const TARGET: &str = "s3://backups/healing/";
     let Some(server) = servers::seaweed("par2_files_are_written_read_and_deleted_in_a_store") else { return };

@@ -246,11 +246,12 @@ fn s3_gives_the_same_verdicts_as_files() {
 
 /// The row of the table in `verify/places.rs` that is about stores: each backup as objects, alone in their folder.
 #[test]
+#[ignore = "nightly: repeats the checks of files in an object store"]
 fn backups_get_the_same_verdict_in_a_store() {
     let test = "backups_get_the_same_verdict_in_a_store";
     let Some(server) = servers::seaweed(test) else { return };
     run_with_store(&server, "contents_are_written", "s3://backups/");
-    for (number, Content { name, is_damaged, .. }) in contents(test).into_iter().enumerate().step_by(by_tier(3, 1)) {
+    for (number, Content { name, is_damaged, .. }) in contents(test).into_iter().enumerate() {
         let (code, out, error) = run(&server, &server.address, &["verify", &format!("s3://backups/{number}/")]);
         assert_eq!(code == 1, is_damaged, "{name}, damaged: {is_damaged}: {out}{error}");
     }
@@ -288,6 +289,7 @@ fn azure_gives_the_same_verdicts_as_files() {
 }
 
 #[test]
+#[ignore = "nightly: repeats the checks of files in an object store"]
 fn google_gives_the_same_verdicts_as_files() {
     let Some(server) = servers::fake_gcs("google_gives_the_same_verdicts_as_files") else { return };
     // The fake takes objects only by an interface that veritar does not use.

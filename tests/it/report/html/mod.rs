@@ -182,6 +182,7 @@ fn a_page_does_not_list_the_blobs_of_a_registry() {
 }
 
 #[test]
+#[ignore = "nightly: starts a browser"]
 fn failures_come_first_and_dates_come_from_names() {
     if !program("failures_come_first_and_dates_come_from_names", "chromium") {
         return;

@@ -128,6 +128,7 @@ fn each_good_archive_is_recognised_by_one_set() {
 
 /// As by `tar -C FOLDER -c .`, with and without compression.
 #[test]
+#[ignore = "nightly: tries many combinations"]
 fn repacked_backups_are_judged_like_the_original() {
     for (set, good) in GOOD.iter().copied() {
         let mut members = good();

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{GPG, REPAIR, folder, small_tar};
 use crate::support::launch::veritar;
 use crate::support::random::Random;
-use crate::support::{at, by_tier, program, root};
+use crate::support::{at, program, root};
 use crate::verify::parity::{Folder, noise};
 use veritar_testkit::mangled::crlf;
 use veritar_testkit::tarball::Tarball;
@@ -29,12 +29,13 @@ fn status(result: &(i32, Value)) -> (i32, &str) {
 }
 
 #[test]
+#[ignore = "nightly: starts the program many times"]
 fn conversions_and_text_around_the_data_are_undone() {
     let test = "conversions_and_text_around_the_data_are_undone";
     let folder = folder(&Tarball::default().file("text", &small_tar()).file("noise", &noise("noise", 9000)).end());
     let swapped = |file: &[u8]| file.chunks(2).flat_map(|pair| pair.iter().rev().copied()).collect::<Vec<u8>>();
     let writers = ["gzip", "cat", "gpg", "zstd -q", "xz -0", "bzip2", "lzip -0", "lz4 -q"];
-    for writer in writers.into_iter().take(by_tier(3, writers.len())) {
+    for writer in writers {
         if !program(test, writer.split(' ').next().unwrap()) {
             continue;
         }
