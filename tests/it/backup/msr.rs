@@ -35,11 +35,15 @@ fn cases(backup: &str) -> String {
     )
 }
 
-/// An archive that is larger than all buffers, so that a failed backup has something to keep.
+/// An archive that is large enough for a failed backup to have something to keep.
 fn good_archive() -> Vec<u8> {
+    archive_with_value(600_000)
+}
+
+fn archive_with_value(value_bytes: usize) -> Vec<u8> {
     let mut members = dtr::plain_root("3.1.5");
     let row = members.iter_mut().find(|member| member.name.ends_with("/properties/0")).unwrap();
-    row.content = Some(format!("{{\"id\":\"properties-0\",\"value\":\"{}\"}}", "v".repeat(600_000)).into_bytes());
+    row.content = Some(format!("{{\"id\":\"properties-0\",\"value\":\"{}\"}}", "v".repeat(value_bytes)).into_bytes());
     pack(&members)
 }
 
@@ -170,7 +174,9 @@ fn incomplete_archives_are_not_published() {
 
 #[test]
 fn the_stop_flag_ends_kubectl_and_publishes_nothing() {
-    let setup = Setup::new(&cases("head -c 400000 \"$here/good.tar\"; echo $$ > \"$here/pid\"; exec sleep 600"));
+    // The pipe holds 1 MiB. kubectl writes more, so veritar has read part of the archive before it is stopped.
+    let setup = Setup::new(&cases("head -c 1500000 \"$here/good.tar\"; echo $$ > \"$here/pid\"; exec sleep 600"));
+    fs::write(setup.path().join("good.tar"), archive_with_value(2_000_000)).unwrap();
     let (context, pid) = (context(), setup.path().join("pid"));
     let stop = std::sync::Arc::clone(&context.stop);
     let backup = std::thread::scope(|scope| {
