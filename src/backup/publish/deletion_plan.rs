@@ -10,7 +10,7 @@
 //! backups of the same thing. The *secret* of an archive is the passphrase or key that decrypts it. The user's
 //! *decisions* are made with `veritar series`, for example to accept a new host name or a new secret.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
 
@@ -198,9 +198,10 @@ enum WitnessSearch<'i> {
 /// The conditions that a witness must meet within one series.
 struct WitnessConditions<'a> {
     decisions: &'a SeriesDecisions,
-    /// The host name before the last rename. The rename is only assumed, and the old name may belong to a clone that
-    /// still exists. An archive under the new name must therefore not replace one under the old name.
-    previous_host: Option<&'a str>,
+    /// For each machine identifier, the host name before its last rename. The rename is only assumed, and the old name
+    /// may belong to a clone that still exists. An archive under the new name must therefore not replace one under the
+    /// old name.
+    previous_hosts: BTreeMap<&'a str, &'a str>,
     /// This is set if the user accepted a change of secret with an earlier release of veritar.
     released: Option<ReleasedSecrets<'a>>,
 }
@@ -209,11 +210,21 @@ impl<'a> WitnessConditions<'a> {
     fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Self {
         // The archive that is about to be written is ignored, because its run may still fail.
         let published = archives.iter().filter(|archive| archive.condition != ArchiveCondition::NotWritten);
-        let mut hosts_newest_first = published.rev().filter_map(|archive| decisions.host_of(&archive.receipt));
-        let current_host = hosts_newest_first.next();
-        let previous_host = hosts_newest_first.find(|host| Some(*host) != current_host);
 
-        Self { decisions, previous_host, released: ReleasedSecrets::new(archives, decisions, series) }
+        // The user can join several machines in one series. A backup by one of them says nothing about the renames of
+        // another, so each machine has its own current and previous name.
+        let mut current_hosts = BTreeMap::new();
+        let mut previous_hosts = BTreeMap::new();
+        for archive in published.rev() {
+            let receipt = &archive.receipt;
+            let Some((machine, host)) = receipt.machine.as_ref().zip(decisions.host_of(receipt)) else { continue };
+            let current_host = *current_hosts.entry(machine.id.as_str()).or_insert(host);
+            if host != current_host {
+                previous_hosts.entry(machine.id.as_str()).or_insert(host);
+            }
+        }
+
+        Self { decisions, previous_hosts, released: ReleasedSecrets::new(archives, decisions, series) }
     }
 
     /// Looks for a witness for `old` among `survivors`, which are the newer archives that are kept, newest first.
@@ -257,7 +268,8 @@ impl<'a> WitnessConditions<'a> {
         }
 
         let old_host = self.decisions.host_of(old);
-        let spans_last_rename = old_host == self.previous_host && old_host != self.decisions.host_of(newer);
+        let previous_host = self.previous_hosts.get(old_machine.id.as_str()).copied();
+        let spans_last_rename = old_host == previous_host && old_host != self.decisions.host_of(newer);
         !spans_last_rename
     }
 

@@ -43,6 +43,31 @@ fn no_archive_is_deleted_without_an_intact_survivor() {
     assert!(deletions as u64 > count, "only {deletions} deletions in {count} histories");
 }
 
+/// The other passphrase prevents the second machine from replacing the archive of host 0, which leaves only the clone.
+#[test]
+fn a_backup_by_a_joined_machine_does_not_let_a_clone_replace_its_original() {
+    let policy = veritar_backup::Retention { last: 2, ..Default::default() };
+    let mut site = Site::new(policy, Blindness::None);
+    let backup = |host| Event::Backup { host, hours: 24 };
+    let events = [
+        backup(0),
+        Event::Namesake { host: 0 },
+        backup(1),
+        Event::Accept { host: 0 },
+        backup(1),
+        Event::ChangePassphrase { host: 0, passphrase: 1 },
+        backup(0),
+        Event::Clone { host: 0 },
+        backup(2),
+        backup(1),
+    ];
+    for event in events {
+        site.play(event).unwrap();
+    }
+    assert!(site.deletions > 0);
+    assert!(site.world.archives.iter().any(|archive| archive.host == 0));
+}
+
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of the four.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
