@@ -69,6 +69,11 @@ impl ReadArchive {
 
         // Finish the rules. Only now is it known which rule sets apply.
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
+        if self.omits_unchanged_files()
+            && let Some(evaluator) = &mut verified.evaluator
+        {
+            evaluator.set_incremental();
+        }
         let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
         let applied = applied_rule_sets(&evaluation, options);
 
@@ -237,6 +242,12 @@ impl ReadArchive {
         let may_be_backup_of_links = members.links > 1;
         let is_error = requires_data(options) && !may_be_backup_of_links;
         Some(if is_error { finding.with_severity(Severity::Error) } else { finding })
+    }
+
+    /// Whether the archive is incremental. The first archive of such a chain has all files, and only gets a note.
+    fn omits_unchanged_files(&self) -> bool {
+        let mut findings = self.read_outcome.findings.iter();
+        findings.any(|finding| finding.code == &code::TAR_INCREMENTAL && finding.severity == Severity::Warning)
     }
 
     /// Whether the archive should have data, but none of its members has any.

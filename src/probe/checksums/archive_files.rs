@@ -3,6 +3,8 @@
 //! Only some rule sets compare checksums, and it can take many members until a rule set recognises the archive. Members
 //! before that point are called *early*. They are recorded just in case, but get less memory.
 
+use std::collections::HashMap;
+
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, known_size, parent_path, to_usize};
 
 use super::{BackupPart, EarlyFile, FileContent, FileTable, resolve};
@@ -17,6 +19,11 @@ const MAX_EARLY_BYTES: usize = 16 << 20;
 #[derive(Debug, Default)]
 pub struct ArchiveFiles {
     members: FileTable,
+    /// The highest offset of any member so far.
+    last_offset: u64,
+    /// For the offset of each hard link that was held back, the offset of the member after which it was delivered. In
+    /// cpio, a hard link can precede the member with its content, and is only created together with that member.
+    delayed_links: HashMap<u64, u64>,
     /// The number of files that were not recorded, because no rule needed them when they were read.
     skipped: u64,
     max_bytes: usize,
@@ -31,6 +38,11 @@ impl ArchiveFiles {
     pub fn new(limits: &Limits) -> Self {
         let max_bytes = to_usize(limits.checksum_bytes);
         Self { max_bytes, ..Self::default() }
+    }
+
+    /// Notes that a member begins. Call it for every member, in the order in which the members are extracted.
+    pub fn begin_member(&mut self, entry: &Entry<'_>) {
+        self.last_offset = self.last_offset.max(entry.offset);
     }
 
     /// Adds the member at `offset`. `result` comes from [`member_probe`](super::member_probe), and has its digests.
@@ -70,6 +82,9 @@ impl ArchiveFiles {
             _ => None,
         };
         if !self.is_full {
+            if entry.kind == EntryKind::Hardlink && entry.offset < self.last_offset {
+                self.delayed_links.insert(entry.offset, self.last_offset);
+            }
             self.members.add_other(path, entry, target.as_deref());
             self.enforce_limit();
         }
@@ -111,6 +126,14 @@ impl ArchiveFiles {
 
     pub(super) fn members(&self) -> &FileTable {
         &self.members
+    }
+
+    /// Returns a key that sorts members, given by their offsets, in the order in which they are extracted.
+    pub(super) fn extraction_order(&self, offset: u64) -> (u64, Option<u64>) {
+        match self.delayed_links.get(&offset) {
+            Some(&predecessor) => (predecessor, Some(offset)),
+            None => (offset, None),
+        }
     }
 
     pub(crate) fn skipped(&self) -> u64 {

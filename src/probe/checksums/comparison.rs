@@ -480,9 +480,18 @@ impl Faults {
         self.push(ComparedFault { member, ..ComparedFault::new(code, message) });
     }
 
-    /// Adds a fault that says why files of the list at `path` and `offset` were not compared.
-    pub(super) fn add_not_compared(&mut self, path: &[u8], offset: u64, severity: Severity, message: String) {
-        let mut fault = ComparedFault::new(&code::CHECKSUM_NOT_COMPARED, message);
+    /// Adds a note that says why files of the list at `path` and `offset` were not compared.
+    pub(super) fn add_not_compared(&mut self, path: &[u8], offset: u64, message: String) {
+        self.add_at(&code::CHECKSUM_NOT_COMPARED, Severity::Info, path, offset, message);
+    }
+
+    /// Adds a warning that files of the list at `path` and `offset` are not in the archive.
+    pub(super) fn add_possibly_lost(&mut self, path: &[u8], offset: u64, message: String) {
+        self.add_at(&code::CHECKSUM_MISSING, Severity::Warning, path, offset, message);
+    }
+
+    fn add_at(&mut self, code: &'static Code, severity: Severity, path: &[u8], offset: u64, message: String) {
+        let mut fault = ComparedFault::new(code, message);
         fault.member = Some((path.to_vec(), Some(offset)));
         fault.fault.severity = Some(severity);
         self.push(fault);

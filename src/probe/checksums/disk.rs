@@ -66,8 +66,8 @@ impl<'a> Disk<'a> {
             let origin = Origin { inner_archive: None, offset: file.offset };
             extracted.push(RestoredFile { file, inner_archive: None, origin });
         }
-        // A file is added when its digests are ready, which can be after later members. Restore the archive's order.
-        extracted.sort_by_key(|found| found.file.offset);
+        // A file is added when its digests are ready, which can be after later members.
+        extracted.sort_by_key(|found| archive.extraction_order(found.file.offset));
 
         let segments = extract_sources(sources, &mut extracted);
         let order = positions_by_path(&extracted);

@@ -143,6 +143,8 @@ enum Format {
 struct ListProbe {
     /// The directory that names are relative to.
     directory: Vec<u8>,
+    /// The file that a digest without a name belongs to, such as `dump.sql` for the list `dump.sql.sha256`.
+    implied_name: Option<Vec<u8>>,
     format: Format,
     is_bagit: bool,
     decoder: TextDecoder,
@@ -179,6 +181,7 @@ impl ListProbe {
         };
         Self {
             directory,
+            implied_name: implied_name(name).map(<[u8]>::to_vec),
             format: if is_manifest { Format::Manifest(Box::default()) } else { Format::Unknown },
             is_bagit,
             decoder: TextDecoder::default(),
@@ -232,7 +235,15 @@ impl ListProbe {
         self.add(parsed);
     }
 
-    fn add(&mut self, line: ChecksumLine) {
+    fn add(&mut self, mut line: ChecksumLine) {
+        // `sha256sum < FILE` writes `-` in place of the name.
+        if let ChecksumLine::File(file) = &mut line
+            && matches!(file.name.as_slice(), b"" | b"-")
+            && let Some(name) = self.implied_name.take()
+        {
+            file.name = name;
+        }
+
         match line {
             ChecksumLine::Blank => {}
             ChecksumLine::File(file) if !file.name.is_empty() => {
@@ -412,6 +423,13 @@ impl Probe for ListProbe {
         result.evidence.push(Evidence::Checksums(Box::new(self.list)));
         result
     }
+}
+
+/// Returns the name of the file that a list with this name describes, if the list is named after a file.
+fn implied_name(list_name: &[u8]) -> Option<&[u8]> {
+    let (stem, extension) = list_name.split_at_checked(memchr::memrchr(b'.', list_name)?)?;
+    let is_list_extension = extension.eq_ignore_ascii_case(b".sha256") || extension.eq_ignore_ascii_case(b".sha256sum");
+    (is_list_extension && !stem.is_empty()).then_some(stem)
 }
 
 /// If the list is one of dpkg's `md5sums` files, returns the root directory that its paths are relative to. dpkg keeps

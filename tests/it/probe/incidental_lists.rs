@@ -125,12 +125,16 @@ fn a_changed_file_fails_if_its_list_is_newer_and_names_most_files() {
 /// Snapshots share unchanged files as hard links, and that includes their lists.
 #[test]
 fn changed_files_in_linked_snapshots_are_those_that_sha256sum_rejects() {
-    const LISTS: [&str; 3] = [
+    const LISTS: [&str; 5] = [
         "cd snapshots/1; sha256sum file* > SHA256SUMS",
         "cd snapshots; for file in 1/file*; do sha256sum $file > $file.sha256; done",
         "for file in $PWD/snapshots/1/file*; do sha256sum $file > $file.sha256; done",
+        "for file in snapshots/1/file*; do sha256sum < $file > $file.sha256; done",
+        "for file in snapshots/1/file*; do sha256sum $file | cut -c 1-64 > $file.sha256; done",
     ];
-    for seed in 0..by_tier(6, 60) {
+    // In newc, the content follows the last name of a file. In tar, it follows the first.
+    const PACKERS: [&str; 2] = ["tar -cf backup --files-from -", "bsdtar --format newc -cf backup --files-from -"];
+    for seed in 0..by_tier(11, 120) {
         let mut random = Random::new(seed);
         let shell = Shell::new("mkdir -p snapshots/1; for i in 0 1 2; do echo row $i > snapshots/1/file$i; done");
         shell.ok(LISTS[usize::try_from(seed).unwrap() % LISTS.len()]);
@@ -144,12 +148,13 @@ fn changed_files_in_linked_snapshots_are_those_that_sha256sum_rejects() {
         let file = format!("snapshots/{snapshot}/file{}", random.below(3));
         shell.ok(&format!("rm {file}; echo damage > {file}; touch -d '1 hour ago' {file}"));
         let order = ["sort", "sort --reverse"][random.below(2)];
-        shell.ok(&format!("find snapshots -type f | LC_ALL=C {order} | tar -cf backup.tar --files-from -"));
+        let pack = PACKERS[usize::try_from(seed).unwrap() % PACKERS.len()];
+        shell.ok(&format!("find snapshots -type f | LC_ALL=C {order} | {pack}"));
 
         let (_, checked, _) = shell.run("cd snapshots; sha256sum --check ../reference");
         let rejected = checked.lines().filter_map(|line| line.strip_suffix(": FAILED"));
         let rejected: Vec<String> = rejected.map(|path| format!("snapshots/{path}")).collect();
-        let (verdict, findings) = verify(&shell, "--allow-unknown backup.tar");
+        let (verdict, findings) = verify(&shell, "--allow-unknown backup");
         assert_eq!(
             (verdict.as_str(), summary(&findings)),
             ("fail", vec![("checksum/mismatch", "error")]),
@@ -190,14 +195,20 @@ fn a_list_that_was_not_compared_is_mentioned() {
     let shell = Shell::new(CHANGED_BACKUP);
     shell.ok("tar -cf partial.tar -C data b SHA256SUMS");
     shell.ok("echo letter > note; tar -cf home.tar note data/b data/SHA256SUMS");
-    // An absent file only causes a warning if the list names most files of the archive.
-    for (arguments, count, severity) in [
-        ("--rules none backup.tar", "2 of 2", "info"),
-        ("--allow-unknown home.tar", "1 of 2", "info"),
-        ("--allow-unknown partial.tar", "1 of 2", "warning"),
+    shell.ok("tar -cf only-list.tar -C data SHA256SUMS");
+    shell.ok("touch -d '1 hour ago' data/*; sleep 0.1; tar -g state -cf full.tar data; sleep 0.1
+        (cd data; echo toast > a; sha256sum a b > SHA256SUMS); tar -g state -cf incremental.tar data");
+    // An absent file only causes a warning if the list names most files of a full backup.
+    let (note, warning) = (("checksum/not-compared", "info"), ("checksum/missing", "warning"));
+    for (arguments, count, expected) in [
+        ("--rules none backup.tar", "2 of 2", note),
+        ("--allow-unknown home.tar", "1 of 2", note),
+        ("--allow-unknown incremental.tar", "1 of 2", note),
+        ("--allow-unknown partial.tar", "1 of 2", warning),
+        ("--allow-unknown only-list.tar", "2 of 2", warning),
     ] {
         let (verdict, findings) = verify(&shell, arguments);
-        assert_eq!((verdict.as_str(), summary(&findings)), ("pass", vec![("checksum/not-compared", severity)]));
+        assert_eq!((verdict.as_str(), summary(&findings)), ("pass", vec![expected]), "{arguments}");
         assert!(findings[0]["message"].as_str().unwrap().starts_with(count), "{findings:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use veritar_core::code::{self, Severity};
+use veritar_core::code;
 use veritar_core::{escaped_short, hex, to_usize};
 
 use super::location::{LocatedList, digests};
@@ -10,23 +10,51 @@ use super::times::TimeIndex;
 use crate::checksums::disk::{Disk, RestoredFile};
 use crate::checksums::{ArchiveFiles, Faults, File, FileContent};
 
+/// What it means if a listed file is not found.
+#[derive(Clone, Copy)]
+pub(super) enum Absence {
+    /// The file is not in the archive, and nothing explains why.
+    Unexplained,
+    /// The archive is incremental, so the file may be in an earlier archive.
+    Incremental,
+    /// The file may be in the archive, because not all files were recorded.
+    NotRecorded,
+}
+
+impl Absence {
+    pub(super) fn of(archive: &ArchiveFiles, is_incremental: bool) -> Self {
+        if archive.skipped() > 0 || archive.is_full() {
+            Self::NotRecorded
+        } else if is_incremental {
+            Self::Incremental
+        } else {
+            Self::Unexplained
+        }
+    }
+}
+
 /// Holds what is known about the whole archive while its lists are compared.
 pub(super) struct Comparison<'c, 'a> {
     disk: &'c Disk<'a>,
     times: TimeIndex,
-    /// This is false if `disk` lacks some files of the archive.
-    has_all_files: bool,
+    absence: Absence,
     are_most_files_listed: bool,
     /// The offset of each reported file with the code of its fault, because several lists can name the same file.
     reported: HashSet<(u64, &'static str)>,
 }
 
 impl<'c, 'a> Comparison<'c, 'a> {
-    pub(super) fn new(archive: &ArchiveFiles, disk: &'c Disk<'a>, lists: &[LocatedList<'_>], times: TimeIndex) -> Self {
+    pub(super) fn new(
+        archive: &ArchiveFiles,
+        disk: &'c Disk<'a>,
+        lists: &[LocatedList<'_>],
+        times: TimeIndex,
+        absence: Absence,
+    ) -> Self {
         Self {
             disk,
             times,
-            has_all_files: archive.skipped() == 0 && !archive.is_full(),
+            absence,
             are_most_files_listed: are_most_files_listed(lists, disk, archive.skipped()),
             reported: HashSet::new(),
         }
@@ -40,8 +68,9 @@ impl<'c, 'a> Comparison<'c, 'a> {
                 None => not_found.push(listed.path),
             }
         }
-        for (severity, message) in self.describe_gaps(list, &not_found) {
-            faults.add_not_compared(&list.path, list.offset, severity, message);
+        self.report_not_found(list, &not_found, faults);
+        for message in describe_unused_parts(list) {
+            faults.add_not_compared(&list.path, list.offset, message);
         }
     }
 
@@ -65,38 +94,42 @@ impl<'c, 'a> Comparison<'c, 'a> {
         }
     }
 
-    /// Returns one message for each reason why parts of a list were not compared.
-    fn describe_gaps(&self, located: &LocatedList<'_>, not_found: &[&[u8]]) -> Vec<(Severity, String)> {
-        let LocatedList { source, list, .. } = located;
-        let mut gaps = Vec::new();
-        if let Some(first) = not_found.first() {
-            let listed_count = list.files.len().saturating_add(list.absolute.len());
-            let (count, first) = (not_found.len(), escaped_short(first));
-            let reason = match self.has_all_files {
-                true => "they were not found in the archive",
-                false => "veritar kept no digests for them; use a rule file with `[[checksums]]` to compare them",
-            };
-            let may_be_lost = self.has_all_files && self.are_most_files_listed;
-            let severity = if may_be_lost { Severity::Warning } else { Severity::Info };
-            let message =
-                format!("{count} of {listed_count} listed files, such as {first}, were not compared: {reason}");
-            gaps.push((severity, message));
-        }
-        if list.outside > 0 {
-            let count = list.outside;
-            let message = format!("{count} listed files were not compared: their paths point outside the archive");
-            gaps.push((Severity::Info, message));
-        }
-        if let Some(fault) = source.result.faults().first() {
-            let reason = &fault.message;
-            let message = format!("the member is named like a checksum list, but could not be fully used: {reason}");
-            gaps.push((Severity::Info, message));
-        }
-        gaps
+    fn report_not_found(&self, located: &LocatedList<'_>, not_found: &[&[u8]], faults: &mut Faults) {
+        let Some(first) = not_found.first() else { return };
+        let listed_count = located.list.files.len().saturating_add(located.list.absolute.len());
+        let subject = format!("{} of {listed_count} listed files, such as {},", not_found.len(), escaped_short(first));
+
+        let reason = match self.absence {
+            Absence::Unexplained if self.are_most_files_listed => {
+                faults.add_possibly_lost(&located.path, located.offset, format!("{subject} are not in the archive"));
+                return;
+            }
+            Absence::Unexplained => "they were not found in the archive",
+            Absence::Incremental => "they are not in this incremental archive",
+            Absence::NotRecorded => {
+                "veritar kept no digests for them; use a rule file with `[[checksums]]` to compare them"
+            }
+        };
+        faults.add_not_compared(&located.path, located.offset, format!("{subject} were not compared: {reason}"));
     }
 }
 
-/// Whether the lists together name more than half of the other regular files. `disk` lacks `skipped` of these files.
+/// Returns one message for each reason why lines of a list could not be used.
+fn describe_unused_parts(located: &LocatedList<'_>) -> Vec<String> {
+    let mut messages = Vec::new();
+    if located.list.outside > 0 {
+        let count = located.list.outside;
+        messages.push(format!("{count} listed files were not compared: their paths point outside the archive"));
+    }
+    if let Some(fault) = located.source.result.faults().first() {
+        let reason = &fault.message;
+        messages.push(format!("the member is named like a checksum list, but could not be fully used: {reason}"));
+    }
+    messages
+}
+
+/// Whether the lists together name all other regular files, or more than half of them. `disk` lacks `skipped` of these
+/// files.
 fn are_most_files_listed(lists: &[LocatedList<'_>], disk: &Disk<'_>, skipped: u64) -> bool {
     let list_paths: HashSet<&[u8]> = lists.iter().map(|list| &*list.path).collect();
     let found = lists.iter().flat_map(LocatedList::files).filter_map(|listed| disk.file(listed.path));
@@ -111,5 +144,6 @@ fn are_most_files_listed(lists: &[LocatedList<'_>], disk: &Disk<'_>, skipped: u6
         let count = if listed_paths.contains(file.path) { &mut listed } else { &mut unlisted };
         *count = count.saturating_add(1);
     }
-    listed > unlisted
+    // An archive that has lost every listed file contains nothing but its lists.
+    unlisted == 0 || listed > unlisted
 }

@@ -1,8 +1,8 @@
 //! Compares the files of an archive with its *incidental* checksum lists, which are those that no rule asks for.
 //!
-//! Such a list is the only evidence for the content of a plain tar, so it must not be ignored. However, it may be
-//! an outdated list, or somebody else's, that was archived like any other file. A difference is therefore an error only
-//! if two facts show that the list describes this backup:
+//! Such a list is the only evidence for the content of a plain tar, so it must not be ignored. However, the list may
+//! have been archived like any other file. It may then be outdated, or it may have come with a download. A difference
+//! is therefore an error only if two facts show that the list describes this backup:
 //!
 //! - The lists name most files of the archive. A list in a directory of downloads does not.
 //! - The file is older than its list, so nobody has edited it since the list was written.
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Entry, Limits, to_usize};
 
-use self::comparison::Comparison;
+use self::comparison::{Absence, Comparison};
 use self::location::LocatedList;
 use self::times::MemberTimes;
 use super::{ArchiveFiles, ChecksumList, Disk, Faults};
@@ -45,6 +45,7 @@ pub struct IncidentalLists<T> {
     max_bytes: usize,
     /// The number of lists that did not fit into `max_bytes`.
     omitted: u64,
+    is_incremental: bool,
 }
 
 impl<T> IncidentalLists<T> {
@@ -59,7 +60,13 @@ impl<T> IncidentalLists<T> {
             held_bytes: 0,
             max_bytes,
             omitted: 0,
+            is_incremental: false,
         }
+    }
+
+    /// Declares that the archive is incremental, so that it lacks the listed files that have not changed.
+    pub fn set_incremental(&mut self) {
+        self.is_incremental = true;
     }
 
     /// Records the modification time of a member that is a list, or that may be compared with one.
@@ -101,7 +108,8 @@ impl<T> IncidentalLists<T> {
             let omitted_links = self.add_linked_lists(&disk, &is_incidental, &mut lists, &mut faults);
             omitted = omitted.saturating_add(omitted_links);
 
-            let mut comparison = Comparison::new(archive, &disk, &lists, times);
+            let absence = Absence::of(archive, self.is_incremental);
+            let mut comparison = Comparison::new(archive, &disk, &lists, times, absence);
             for list in &lists {
                 comparison.compare(list, &mut faults);
             }
@@ -133,7 +141,7 @@ impl<T> IncidentalLists<T> {
             let Some(target_offset) = link.hard_link_target() else { continue };
             let Some((tag, source)) = by_offset.get(&target_offset) else {
                 let message = "the member is a hard link to a file that was not read as a checksum list".to_owned();
-                faults.add_not_compared(link.file.path, link.file.offset, Severity::Info, message);
+                faults.add_not_compared(link.file.path, link.file.offset, message);
                 continue;
             };
             let Some(list) = list_in(source).filter(|_| is_incidental(tag)) else { continue };
