@@ -13,7 +13,8 @@ use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::document::Overall;
-use veritar_verify::{Outcome, PARTS_DETAIL, Verdict, suggests_data_loss};
+use veritar_verify::document::suggests_data_loss;
+use veritar_verify::{Outcome, PARTS_DETAIL, Verdict};
 
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
@@ -230,14 +231,14 @@ pub(crate) fn lacks_only_rules(outcome: &Outcome) -> bool {
     // Codes whose severity the user cannot lower (`is_fixed`) report damaged or unread data. A warning with such a code
     // is therefore a real problem.
     let is_harmless_warning = |finding: &Finding| {
-        finding.severity == Severity::Warning && !finding.code.is_fixed() && !suggests_data_loss(finding)
+        finding.severity == Severity::Warning && !finding.code.is_fixed() && !suggests_data_loss(finding.code)
     };
     has_no_rules && problems.all(|finding| *finding.code == code::RULES_NONE || is_harmless_warning(finding))
 }
 
 /// Returns what a report says instead of "intact" if a warning casts doubt on that.
 pub(crate) fn doubt(outcome: &Outcome) -> Option<String> {
-    let is_doubt = |finding: &&Finding| finding.severity == Severity::Warning && suggests_data_loss(finding);
+    let is_doubt = |finding: &&Finding| finding.severity == Severity::Warning && suggests_data_loss(finding.code);
     outcome.findings.iter().find(is_doubt).map(|finding| format!("possibly damaged ({})", finding.code.id))
 }
 

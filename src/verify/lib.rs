@@ -120,7 +120,7 @@ pub use member_content::{Member, read_members};
 pub use members::{MemberDigest, MemberDigester, member_digests};
 pub use nested::{OuterArchive, OuterArchives, share_protection};
 pub use options::{Progress, ReadOptions};
-pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict, suggests_data_loss};
+pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 #[cfg(feature = "parity")]
 pub use parity::{ParityLayout, Percent, write_parity};
 pub use reader::{ArchiveReader, walk};

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use veritar_archive::tar::ByteCounts;
-use veritar_core::code::{self, Code};
 use veritar_core::{Entry, EntryKind, Finding, hex, known_size};
 use veritar_envelope::{Format, Integrity, LayerReport};
 use veritar_rule::{AppliedRuleSet, Coverage};
@@ -11,17 +10,6 @@ use veritar_rule::{AppliedRuleSet, Coverage};
 use crate::compare::Comparison;
 use crate::digest::Digests;
 use crate::document::{Overall, RegistryBlobs};
-
-/// The warnings that mean that data may have been lost, although there is also a harmless explanation.
-const LOSS_WARNINGS: [&Code; 4] =
-    [&code::CHECKSUM_DIFFERS, &code::COMPRESSED_ZEROS, &code::CPIO_ZEROS, &code::TAR_LONG_PADDING];
-
-/// Whether `finding` is one of the warnings that data may have been lost. An archive with such a warning can pass, but
-/// reports do not call it intact, and an outer archive inherits the warning.
-#[must_use]
-pub fn suggests_data_loss(finding: &Finding) -> bool {
-    LOSS_WARNINGS.contains(&finding.code)
-}
 
 /// The verdict on an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

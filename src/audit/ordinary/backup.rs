@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_backup::{SeriesPosition, in_order, plausible_times};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{base_name_str, escaped_short, parent_path_str};
-use veritar_verify::document::{ArchiveRecord, Finding, Overall};
+use veritar_verify::document::{ArchiveRecord, Finding, Overall, suggests_data_loss};
 
 use super::grouping::{File, Group, Member};
 use super::renamed;
@@ -21,6 +21,8 @@ pub(super) struct Backup {
     /// The index of the record, or `None` if the file was not verified.
     pub(super) record: Option<usize>,
     pub(super) condition: Condition,
+    /// Whether the archive has a warning that it may have lost data. It can pass all the same.
+    pub(super) may_have_lost_data: bool,
     pub(super) time: Option<BackupTime>,
     /// The size of the file.
     pub(super) bytes: u64,
@@ -118,7 +120,10 @@ impl Condition {
             |finding: &&Finding| code::find(&finding.code).is_some_and(|code| code.on_error == OnError::Fail);
         let problem = |finding: Option<&Finding>| match finding {
             Some(finding) => Problem {
-                reason: format!("{} ({})", finding.message, finding.code),
+                reason: match unnamed_member(finding) {
+                    Some(member) => format!("{member}: {} ({})", finding.message, finding.code),
+                    None => format!("{} ({})", finding.message, finding.code),
+                },
                 fix: Some(finding.help.to_string()).filter(|help| !help.is_empty()),
             },
             None => Problem { reason: "its report gives no reason".to_owned(), fix: None },
@@ -143,6 +148,16 @@ impl Condition {
             Self::Unchecked(_) => "unchecked",
         }
     }
+}
+
+pub(super) fn warns_of_data_loss(finding: &Finding) -> bool {
+    finding.warning_code().is_some_and(suggests_data_loss)
+}
+
+/// Returns the escaped path of the member that `finding` is about, unless its message already contains that path.
+pub(super) fn unnamed_member(finding: &Finding) -> Option<String> {
+    let path = escaped_short(&finding.entry.clone()?.into_bytes().ok()?);
+    (!finding.message.contains(&path)).then_some(path)
 }
 
 impl Backup {
@@ -171,6 +186,7 @@ impl Backup {
             record: index,
             content_bytes: (condition == Condition::Intact).then_some(content_bytes),
             condition,
+            may_have_lost_data: record.is_some_and(|record| record.findings.iter().any(warns_of_data_loss)),
             time: stated.map(|time| BackupTime::stated(time, modified)).or(file_time).or(member_time),
             bytes,
             is_incremental: member.is_incremental,

@@ -391,8 +391,15 @@ impl<'a> Checks<'a> {
         let name = newest.name();
         let warnings = record.findings.iter().filter(|finding| finding.severity == Severity::Warning);
         // The audit has already checked what the warning about an incremental archive asks for.
-        let warnings = warnings.take(MAX_REPEATED).filter(|finding| finding.code != code::TAR_INCREMENTAL.id);
-        self.findings.extend(warnings.map(|warning| repeated(warning, &name)));
+        let warnings = warnings.filter(|finding| finding.code != code::TAR_INCREMENTAL.id);
+        let (about_loss, others): (Vec<_>, Vec<_>) = warnings.partition(|warning| backup::warns_of_data_loss(warning));
+        for warning in about_loss.into_iter().chain(others).take(MAX_REPEATED) {
+            let subject = match backup::unnamed_member(warning) {
+                Some(member) => format!("{name}: {member}"),
+                None => name.clone(),
+            };
+            self.findings.push(repeated(warning, &subject));
+        }
 
         if record.rules.iter().all(|rules| rules.product == "any") {
             let message = "completeness was not checked, because no rules match this backup".to_owned();

@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, human_duration};
-use veritar_verify::document::{ArchiveRecord, Overall};
+use veritar_verify::document::{ArchiveRecord, Overall, suggests_data_loss};
 
 use crate::assessment::{AuditOptions, Readiness};
 use crate::record::AuditedArchive as _;
@@ -103,7 +103,8 @@ impl SeriesAudit {
     pub fn needs_attention(&self) -> bool {
         let mut findings = self.counted().iter().flat_map(|series| &series.findings);
         findings.any(|finding| {
-            let is_alarming = [&code::AUDIT_MISSED, &code::AUDIT_INCOMPRESSIBLE].contains(&finding.code);
+            let is_alarming = [&code::AUDIT_MISSED, &code::AUDIT_INCOMPRESSIBLE].contains(&finding.code)
+                || suggests_data_loss(finding.code);
             is_alarming && finding.severity > Severity::Info
         })
     }

@@ -99,12 +99,13 @@ fn describe_history(series: &Series) -> String {
 
 /// Writes the row for one backup. It is never word-wrapped, but the path gets a line of its own if the row is too long.
 fn write_backup(out: &mut dyn TextWriter, label: &str, backup: &Backup) -> io::Result<()> {
-    let style = match backup.condition {
-        Condition::Intact => GREEN,
-        Condition::Failed(_) => RED,
-        Condition::Unchecked(_) => YELLOW,
+    let (style, condition) = match &backup.condition {
+        Condition::Intact if backup.may_have_lost_data => (YELLOW, "possibly damaged"),
+        condition @ Condition::Intact => (GREEN, condition.as_str()),
+        condition @ Condition::Failed(_) => (RED, condition.as_str()),
+        condition @ Condition::Unchecked(_) => (YELLOW, condition.as_str()),
     };
-    let (condition, path) = (backup.condition.as_str(), escaped(backup.path.as_bytes()).to_string());
+    let path = escaped(backup.path.as_bytes()).to_string();
     let label = format!("  {label:<10} ");
     let facts = format!(", {}, {}", backup.time_text(), human_bytes(backup.bytes));
 

@@ -2,9 +2,9 @@
 //! backup, in dry runs, and by `prune`.
 //!
 //! Every archive is kept unless the retention policy lets it expire **and** it has a [`Witness`]: a newer archive that
-//! is kept, is intact now, backs up the same thing, opens with the same secret, and is not much smaller. This module
-//! does no I/O. When it needs to know whether an archive is intact, it lists the archive in [`DeletionPlan::to_check`],
-//! and the caller checks it.
+//! is kept, is intact now, backs up the same thing, opens with the same secret, is not much smaller, and has no new
+//! warning about lost data. This module does no I/O. When it needs to know whether an archive is intact, it lists the
+//! archive in [`DeletionPlan::to_check`], and the caller checks it.
 //!
 //! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
 //! backups of the same thing. The *secret* of an archive is the passphrase or key that decrypts it. The user's
@@ -249,11 +249,18 @@ impl<'a> WitnessConditions<'a> {
         }
 
         candidates.retain(|newer| !is_much_smaller(&newer.receipt, old));
+        if candidates.is_empty() {
+            return WitnessSearch::NotFound(KeepReason::Larger);
+        }
+
+        // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
+        let old_warnings = old.loss_warnings();
+        candidates.retain(|newer| newer.receipt.loss_warnings().is_subset(&old_warnings));
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),
             (None, Some(unchecked)) => WitnessSearch::NeedsCheck(&unchecked.receipt),
-            (None, None) => WitnessSearch::NotFound(KeepReason::Larger),
+            (None, None) => WitnessSearch::NotFound(KeepReason::PossibleLoss),
         }
     }
 

@@ -57,6 +57,8 @@ pub enum KeepReason {
     Within,
     /// The archive has expired, but holds more than twice as much data as any newer archive that could replace it.
     Larger,
+    /// The archive has expired, but every newer archive that could replace it has a new warning about lost data.
+    PossibleLoss,
     /// The archive has expired, but no newer archive opens with the same secret.
     Secret,
     /// The archive has expired, but is the newest one that was written under the previous host name.
@@ -79,6 +81,7 @@ impl KeepReason {
             Self::Yearly => "--keep-yearly",
             Self::Within => "--keep-within",
             Self::Larger => "larger",
+            Self::PossibleLoss => "newer archives may have lost data",
             Self::Secret => "earlier secret",
             Self::PreviousHost => "previous host name",
             Self::NoIntactSuccessor => "no newer intact archive",

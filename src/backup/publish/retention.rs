@@ -38,7 +38,7 @@ pub struct Expired {
     /// Good archives that are kept, with the reasons.
     pub kept: Vec<(PathBuf, Vec<KeepReason>)>,
     /// Messages about all other problems: a directory that cannot be read or trusted, an archive that could not be
-    /// checked or deleted, or an archive that is only kept because the newer ones are much smaller.
+    /// checked or deleted, or an archive that is only kept because the newer ones may have lost data.
     pub warnings: Vec<String>,
 }
 
@@ -245,13 +245,16 @@ impl Pruner {
 
         for (receipt, reasons) in &plan.kept {
             expired.kept.push((path_of(receipt), reasons.clone()));
-            if *reasons == [KeepReason::Larger] {
-                expired.warnings.push(format!(
-                    "{} is kept although it has expired, because all newer archives contain less than half as \
-                     much data; check them, then delete this archive and its receipt",
-                    escaped_path(&path_of(receipt))
-                ));
-            }
+            let doubt = match reasons.as_slice() {
+                [KeepReason::Larger] => "all newer archives contain less than half as much data",
+                [KeepReason::PossibleLoss] => "the newer archives have warnings about missing or damaged data",
+                _ => continue,
+            };
+            expired.warnings.push(format!(
+                "{} is kept although it has expired, because {doubt}; check them, then delete this archive and its \
+                 receipt",
+                escaped_path(&path_of(receipt))
+            ));
         }
 
         for archive in &plan.suspect {

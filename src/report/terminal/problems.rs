@@ -12,7 +12,8 @@ use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
-use veritar_verify::{Outcome, Verdict, suggests_data_loss};
+use veritar_verify::document::suggests_data_loss;
+use veritar_verify::{Outcome, Verdict};
 
 use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
@@ -53,7 +54,7 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result
     // If no error shows damage, the user must see the warning that suggests it before accepting the archive.
     if outcome.verdict == Verdict::Inconclusive && severity == Severity::Error {
         let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
-        shown.extend(warnings.filter(|finding| suggests_data_loss(finding)).take(1));
+        shown.extend(warnings.filter(|finding| suggests_data_loss(finding.code)).take(1));
     }
     let mut explanations = Explanations::default();
     for finding in &shown {

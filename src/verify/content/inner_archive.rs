@@ -18,9 +18,9 @@ use super::{ContentCounts, MemberResult, databases};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::document::Database;
+use crate::document::suggests_data_loss;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
-use crate::outcome::suggests_data_loss;
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
@@ -211,7 +211,7 @@ impl InnerArchive {
                 continue;
             }
             let runs_commands = finding.code == &code::SQL_RUNS_COMMANDS;
-            if finding.code.area() == "content" || runs_commands || suggests_data_loss(&finding) {
+            if finding.code.area() == "content" || runs_commands || suggests_data_loss(finding.code) {
                 damage.push(to_fault(finding));
                 continue;
             }
@@ -266,7 +266,7 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
     };
     let has_no_faults = result.content.is_none();
     if has_no_faults {
-        let warnings = read.all_findings().filter(|finding| suggests_data_loss(finding));
+        let warnings = read.all_findings().filter(|finding| suggests_data_loss(finding.code));
         result.set_faults(warnings.cloned().map(to_fault));
     }
     result.is_encrypted = is_encrypted;

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Code, Severity};
 
 use super::{Database, Overall, RegistryBlobs, TextOrBytes};
 
@@ -365,4 +365,11 @@ pub fn is_origin(series: &str, facts: &BTreeMap<String, String>, name: &str) -> 
     let is_host = facts.get("host").is_some_and(|host| host == name);
     let mut identifiers = ["cluster", "node", "replica", "machine"].into_iter().filter_map(|fact| facts.get(fact));
     series == name || is_host || identifiers.any(|identifier| identifier.starts_with(name))
+}
+
+impl Finding {
+    /// Returns the code of a warning. Returns `None` for other findings, and for codes that this version does not know.
+    pub fn warning_code(&self) -> Option<&'static Code> {
+        code::find(&self.code).filter(|_| self.severity == Severity::Warning)
+    }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use veritar_backup::{Expired, KeepReason, Pruner, Retention, TargetDirectory};
 
 use super::publish::{LOCK, manifest, names, prune, run, with_content};
+use crate::support::shell::Shell;
 
 const BYTES: &[u8] = b"an archive";
 const HOUR: i64 = 3600;
@@ -233,6 +234,26 @@ fn a_larger_archive_stays_until_a_newer_one_holds_half_as_much() {
     series.add("a7", 7, START + 7 * DAY);
     let sizes = |name: &str| Some(if name <= "a4" { 1000 } else { 500 });
     assert_eq!(series.delete_expired(retention, sizes), ["a4", "a5"]);
+}
+
+/// tar and diff show that the older remaining archive has the data from before the mishap.
+#[test]
+fn the_last_archive_without_a_loss_warning_is_kept() {
+    let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1";
+    let count = |shell: &Shell| shell.ok("ls b/*.tar | wc -l").trim().to_owned();
+    for mishap in [": > site/a", "rm site/a", ": > site/dump.sql"] {
+        let shell = Shell::new(
+            "mkdir -m 700 b site; cd site; for name in a b c d; do seq 900 > $name; done; sha256sum * > SHA256SUMS
+            printf 'BEGIN TRANSACTION;\\nCREATE TABLE t(a);\\nINSERT INTO t VALUES(1);\\nCOMMIT;\\n' > dump.sql",
+        );
+        shell.ok(&format!("{back_up}; cp -a site good; {mishap}; {back_up}; {back_up}"));
+        assert_eq!(count(&shell), "2", "{mishap}");
+        assert_eq!(shell.run("veritar prune b --keep-last 1").0, 4, "{mishap}");
+
+        shell.ok("rm site/*; tar -C site -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good site");
+        shell.ok(back_up);
+        assert_eq!(count(&shell), "1", "{mishap}");
+    }
 }
 
 #[test]

@@ -106,6 +106,27 @@ fn encrypted_files_cause_a_warning_even_in_a_quiet_audit() {
     assert_eq!(codes(&audit(&shell, "").1["series"][0]), [""; 0]);
 }
 
+/// `sha256sum` is the oracle. The file is newer than its list, so a difference is only a warning.
+#[test]
+fn a_backup_is_only_called_intact_if_it_matches_its_checksum_list() {
+    for edit in [":", "seq 9001 > data/orders", "rm data/users"] {
+        let list = "seq 5 > data/users; sha256sum data/orders data/users > data/SHA256SUMS";
+        let script = format!("{list}; touch -d yesterday data/SHA256SUMS; {edit}; night shop-2030-01-04.tar.gz");
+        let shell = three_nights_and(&script);
+        let matches_list = shell.run("sha256sum --check data/SHA256SUMS").0 == 0;
+
+        let report = shell.ok(AUDIT);
+        let row = report.lines().find(|line| line.trim_start().starts_with("newest")).unwrap();
+        assert_eq!(row.contains("intact"), matches_list, "{report}");
+        assert_eq!(row.contains("possibly damaged"), !matches_list, "{report}");
+
+        let quiet_report = shell.ok(&format!("{AUDIT} --quiet"));
+        assert_eq!(quiet_report.is_empty(), matches_list, "{quiet_report}");
+        let edited_file = edit.rsplit(' ').next().unwrap();
+        assert!(matches_list || quiet_report.contains(edited_file), "{quiet_report}");
+    }
+}
+
 #[test]
 fn series_are_found_by_their_names() {
     let shell = three_nights_and(&format!(

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use jiff::Timestamp;
+use serde_json::json;
 use veritar_backup::{
     ArchiveCondition, EarlierArchives, History, Inventory, Opening, Retention, StoredArchive, compare_secrets,
     join_series, plan_deletions,
 };
-use veritar_verify::document::{Boot, Machine, Overall, Receipt, SeriesId};
+use veritar_verify::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
 
 use super::oracle::check_deletion;
 use super::world::{Archive, Event, HOUR, Host, World};
@@ -22,6 +23,7 @@ pub enum Blindness {
     Origin,
     Secret,
     Size,
+    Warnings,
 }
 
 pub struct Site {
@@ -76,6 +78,7 @@ impl Site {
             Event::Resize { host, percent } => {
                 world.host(host).data_bytes = world.host(host).data_bytes * percent / 100
             }
+            Event::ToggleBadFile { host } => world.host(host).has_bad_file ^= true,
             Event::ClockJump { host, days } => world.host(host).clock_error = days * 24 * HOUR,
         }
         Ok(())
@@ -92,6 +95,11 @@ impl Site {
         receipt.archive = self.world.new_name("archive");
         receipt.verdict = Overall::Pass;
         receipt.content_bytes = Some(if self.blindness == Blindness::Size { 1 } else { host.data_bytes });
+        if host.has_bad_file && self.blindness != Blindness::Warnings {
+            let warning = json!({ "code": "checksum/differs", "severity": "warning", "message": "differs" });
+            let findings = vec![serde_json::from_value(warning).unwrap()];
+            receipt.report = Some(Report::new(Overall::Pass, vec![ArchiveRecord { findings, ..Default::default() }]));
+        }
         let boot = Some(Boot { id: format!("boot{index}"), started: time(host.booted) });
         let mut machine =
             Some(Machine { id: host.machine_id.to_string(), host: host.name.clone(), boot, ..Machine::default() });
@@ -113,6 +121,7 @@ impl Site {
             host_name: host.name,
             passphrase: host.passphrase,
             data_bytes: host.data_bytes,
+            has_bad_file: host.has_bad_file,
             time: self.world.now,
             is_rotten: false,
             is_moved: false,
@@ -138,7 +147,7 @@ impl Site {
         let name = archive.name.clone();
         self.world.writers.push((self.world.hosts[archive.host].machine_id, archive.host_name.clone()));
         self.world.archives.push(archive);
-        self.history.receipts.push(receipt);
+        self.history.receipts.push(receipt.without_details());
 
         let mut inventory = self.inventory();
         inventory.archives.last_mut().unwrap().condition = ArchiveCondition::Intact;

@@ -64,6 +64,10 @@ pub enum Event {
         host: usize,
         percent: u64,
     },
+    /// A file of a host starts or stops to differ from its checksum list. Backups pass with a warning meanwhile.
+    ToggleBadFile {
+        host: usize,
+    },
     /// The clock of a host is wrong by this many days from now on.
     ClockJump {
         host: usize,
@@ -77,6 +81,7 @@ pub struct Host {
     pub name: String,
     pub passphrase: usize,
     pub data_bytes: u64,
+    pub has_bad_file: bool,
     pub clock_error: i64,
     /// When the host was started.
     pub booted: i64,
@@ -90,6 +95,7 @@ pub struct Archive {
     pub host_name: String,
     pub passphrase: usize,
     pub data_bytes: u64,
+    pub has_bad_file: bool,
     /// When it was really written.
     pub time: i64,
     pub is_rotten: bool,
@@ -121,6 +127,7 @@ impl World {
             name: "web".to_owned(),
             passphrase: 0,
             data_bytes: 1 << 20,
+            has_bad_file: false,
             clock_error: 0,
             booted: START,
         };
@@ -167,7 +174,7 @@ impl Random {
     pub fn event(&mut self) -> Event {
         // The newest archives are the usual witnesses, so incidents hit them most often.
         let (host, archive) = (self.below(6), [0, 0, 0, 1, 2, 3][self.below(6)]);
-        match self.below(40) {
+        match self.below(41) {
             0..=2 => Event::BackupOnFullDisk { host, succeeds: self.below(2) == 0 },
             3 => Event::FailedBackup { host },
             4..=5 => Event::Prune,
@@ -181,6 +188,7 @@ impl Random {
             16 => Event::Namesake { host },
             17..=18 => Event::Resize { host, percent: [1, 40, 60, 300][self.below(4)] },
             19 => Event::ClockJump { host, days: [-400, -2, 0, 2, 400][self.below(5)] },
+            20 => Event::ToggleBadFile { host },
             _ => Event::Backup { host, hours: [1, 24, 24, 24, 240][self.below(5)] },
         }
     }
