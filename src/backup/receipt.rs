@@ -5,13 +5,11 @@
 mod earlier;
 mod encryption_header;
 
-use std::collections::BTreeSet;
 use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
-use veritar_core::code::Severity;
 use veritar_core::{escaped_message, escaped_short, hex};
 use veritar_report::{ArchiveReport, report_document};
 use veritar_verify::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
@@ -122,25 +120,9 @@ impl RecordRun for Receipt {
         self.ran = commands.iter().map(command_info).collect();
         self.troubles = errors.iter().map(|error| escaped_message(&error.to_string())).collect();
         self.verdict = verdict.map_or(Overall::Error, Overall::from);
-        self.new_warnings = new_warnings(&self.warnings, outcome, earlier);
         self.report = outcome.map(|outcome| report_document(&[ArchiveReport::Outcome(Box::new(outcome.clone()))]));
+        self.new_warnings = earlier.new_in(self);
     }
-}
-
-/// Returns the warnings that the previous backup did not have. These come from the run's own `warnings`, and from the
-/// verifier, which contributes the first finding with each code.
-fn new_warnings(warnings: &[String], outcome: Option<&Outcome>, earlier: &EarlierWarnings) -> Vec<String> {
-    let mut new: Vec<String> = warnings.iter().filter(|warning| !earlier.had(warning)).cloned().collect();
-    let Some(outcome) = outcome else { return new };
-
-    let mut seen_codes = BTreeSet::new();
-    for finding in &outcome.findings {
-        let is_new_warning = finding.severity == Severity::Warning && !earlier.had(finding.code.id);
-        if is_new_warning && seen_codes.insert(finding.code.id) {
-            new.push(format!("{}: {}", finding.code.id, escaped_message(&finding.message)));
-        }
-    }
-    new
 }
 
 /// Describes the compression and encryption of an archive for its receipt.

@@ -120,7 +120,7 @@ impl Condition {
             |finding: &&Finding| code::find(&finding.code).is_some_and(|code| code.on_error == OnError::Fail);
         let problem = |finding: Option<&Finding>| match finding {
             Some(finding) => Problem {
-                reason: match unnamed_member(finding) {
+                reason: match finding.unnamed_member() {
                     Some(member) => format!("{member}: {} ({})", finding.message, finding.code),
                     None => format!("{} ({})", finding.message, finding.code),
                 },
@@ -152,12 +152,6 @@ impl Condition {
 
 pub(super) fn warns_of_data_loss(finding: &Finding) -> bool {
     finding.warning_code().is_some_and(suggests_data_loss)
-}
-
-/// Returns the escaped path of the member that `finding` is about, unless its message already contains that path.
-pub(super) fn unnamed_member(finding: &Finding) -> Option<String> {
-    let path = escaped_short(&finding.entry.clone()?.into_bytes().ok()?);
-    (!finding.message.contains(&path)).then_some(path)
 }
 
 impl Backup {

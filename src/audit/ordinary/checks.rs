@@ -394,7 +394,7 @@ impl<'a> Checks<'a> {
         let warnings = warnings.filter(|finding| finding.code != code::TAR_INCREMENTAL.id);
         let (about_loss, others): (Vec<_>, Vec<_>) = warnings.partition(|warning| backup::warns_of_data_loss(warning));
         for warning in about_loss.into_iter().chain(others).take(MAX_REPEATED) {
-            let subject = match backup::unnamed_member(warning) {
+            let subject = match warning.unnamed_member() {
                 Some(member) => format!("{name}: {member}"),
                 None => name.clone(),
             };

@@ -255,7 +255,7 @@ impl<'a> WitnessConditions<'a> {
 
         // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
         let old_warnings = old.loss_warnings();
-        candidates.retain(|newer| newer.receipt.loss_warnings().is_subset(&old_warnings));
+        candidates.retain(|newer| newer.receipt.loss_warnings().are_no_worse_than(&old_warnings));
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),

@@ -5,24 +5,50 @@
 
 use std::collections::BTreeSet;
 
-use veritar_verify::document::Receipt;
+use veritar_core::code::Severity;
+use veritar_core::escaped_message;
+use veritar_verify::document::{Finding, LossWarnings, Receipt};
 
 /// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EarlierWarnings {
     /// The warnings in its receipt, and the codes of its findings.
     warnings: BTreeSet<String>,
+    losses: LossWarnings,
 }
 
 impl EarlierWarnings {
     pub(crate) fn of(receipt: &Receipt) -> Self {
-        let findings = receipt.archive_report().into_iter().flat_map(|archive| &archive.findings);
-        let codes = findings.map(|finding| finding.code.to_string());
-        Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect() }
+        let codes = findings(receipt).map(|finding| finding.code.to_string());
+        Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect(), losses: receipt.loss_warnings() }
     }
 
-    /// Returns whether the earlier backup had this warning, or a finding with this code.
-    pub(super) fn had(&self, warning: &str) -> bool {
-        self.warnings.contains(warning)
+    /// Returns the warnings in `receipt` that the earlier backup did not have. These are the run's own warnings, and
+    /// the first new finding with each code. A finding is new if its code is new, or if it reports a further loss.
+    pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
+        let own_warnings = receipt.warnings.iter().filter(|warning| !self.warnings.contains(*warning));
+        let mut new: Vec<String> = own_warnings.cloned().collect();
+
+        let losses = receipt.loss_warnings();
+        let mut seen_codes = BTreeSet::new();
+        for finding in findings(receipt).filter(|finding| finding.severity == Severity::Warning) {
+            let is_new = !self.warnings.contains(&*finding.code) || losses.is_new(finding, &self.losses);
+            if is_new && seen_codes.insert(&finding.code) {
+                new.push(describe(finding));
+            }
+        }
+        new
+    }
+}
+
+fn findings(receipt: &Receipt) -> impl Iterator<Item = &Finding> {
+    receipt.archive_report().into_iter().flat_map(|archive| &archive.findings)
+}
+
+fn describe(finding: &Finding) -> String {
+    let message = escaped_message(&finding.message);
+    match finding.unnamed_member() {
+        Some(member) => format!("{}: {member}: {message}", finding.code),
+        None => format!("{}: {message}", finding.code),
     }
 }

@@ -372,4 +372,10 @@ impl Finding {
     pub fn warning_code(&self) -> Option<&'static Code> {
         code::find(&self.code).filter(|_| self.severity == Severity::Warning)
     }
+
+    /// Returns the escaped path of the member that the finding is about, unless the message already contains that path.
+    pub fn unnamed_member(&self) -> Option<String> {
+        let path = veritar_core::escaped_short(&self.entry.clone()?.into_bytes().ok()?);
+        (!self.message.contains(&path)).then_some(path)
+    }
 }

@@ -4,14 +4,14 @@
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
-use super::loss::loss_code;
+use super::loss::loss_evidence;
 use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
@@ -260,11 +260,7 @@ impl Receipt {
         self.ran = Vec::new();
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
-                let mut findings = std::mem::take(&mut archive.findings);
-                let mut kept_codes = BTreeSet::new();
-                findings.retain(|finding| loss_code(finding).is_some_and(|code| kept_codes.insert(code)));
-                findings.shrink_to_fit();
-
+                let findings = loss_evidence(std::mem::take(&mut archive.findings));
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
                 *archive = ArchiveRecord { bytes, accounts, findings, ..ArchiveRecord::default() };
             }
@@ -346,12 +342,6 @@ impl Receipt {
     /// Whether the archive passed.
     pub fn has_passed(&self) -> bool {
         self.verdict == Overall::Pass
-    }
-
-    /// Returns the codes of the archive's warnings that can mean that data is missing or damaged.
-    pub fn loss_warnings(&self) -> BTreeSet<&'static str> {
-        let findings = self.archive_report().into_iter().flat_map(|archive| &archive.findings);
-        findings.filter_map(loss_code).collect()
     }
 
     /// Whether an object lock was requested but has not been applied.

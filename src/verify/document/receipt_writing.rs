@@ -13,6 +13,9 @@ use super::{LockInfo, Receipt, VerifiedBytes};
 /// The maximum size of a receipt. It is far more than a report with many findings needs.
 pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
 
+/// The warning that takes the place of a report that does not fit into the receipt.
+const REPORT_OMITTED: &str = "the verification report was omitted because it is too large";
+
 impl Receipt {
     /// Puts the backup into the series that the user has named. Such a series belongs to all machines.
     pub fn set_named_series(&mut self, name: &str) {
@@ -35,8 +38,13 @@ impl Receipt {
         // A report with very many findings must not prevent the archive from being published.
         let mut short = self.clone();
         short.report = None;
-        short.warnings.push("the verification report was omitted because it is too large".to_owned());
+        short.warnings.push(REPORT_OMITTED.to_owned());
         serialize(&short)
+    }
+
+    /// Whether the archive was verified, but its report did not fit into the receipt.
+    pub(super) fn is_report_omitted(&self) -> bool {
+        self.warnings.iter().any(|warning| warning == REPORT_OMITTED)
     }
 
     /// Records a fact about the backup, such as its host.

@@ -256,6 +256,59 @@ fn the_last_archive_without_a_loss_warning_is_kept() {
     }
 }
 
+/// Each site has a loss warning in every backup, and then loses a file that causes the same warning. tar and diff show
+/// that an archive with the data from before the mishap remains.
+#[test]
+fn a_permanent_loss_warning_does_not_hide_a_new_one() {
+    let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet 2>&1";
+    let count = |shell: &Shell| shell.ok("ls b/*.tar | wc -l").trim().to_owned();
+    let setup = "mkdir -m 700 b site; cd site; for name in a b c d e f; do seq 900 > $name; done
+        for name in db1 db2; do
+            printf 'BEGIN TRANSACTION;\\nCREATE TABLE t(a);\\nINSERT INTO t VALUES(1);\\nCOMMIT;\\n' > $name.sql
+        done
+        cp db1.sql ../full.sql; sha256sum ? > SHA256SUMS; touch -d yesterday SHA256SUMS; cd ..";
+    let pack = "tar -C inner -cf site/inner.tar .";
+    let inner_permanent = format!("mkdir inner; mv site/*.sql inner; : > inner/db1.sql; {pack}");
+    let inner_mishap = format!(": > inner/db2.sql; {pack}");
+
+    // The columns are the permanent state, a harmless change, and the mishap.
+    for (permanent, change, mishap) in [
+        (": > site/a", "date > site/a", ": > site/b"),
+        ("rm site/a", "seq 5 > site/g; (cd site; sha256sum g >> SHA256SUMS)", "rm site/b"),
+        (": > site/db1.sql", ":", "cp full.sql site/db1.sql; : > site/db2.sql"),
+        (": > site/db1-2030-01-04.sql", "mv site/db1-2030-01-0{4,5}.sql", ": > site/db2.sql"),
+        (&inner_permanent, ":", &inner_mishap),
+    ] {
+        let shell = Shell::new(&format!("{setup}; {permanent}"));
+        assert_ne!(shell.ok(back_up), "", "{permanent} causes no warning");
+        assert_eq!(shell.ok(&format!("{change}; {back_up}")), "", "{change}");
+        assert_eq!(count(&shell), "1", "{change}");
+
+        let notice = shell.ok(&format!("cp -a site good; {mishap}; {back_up}"));
+        let code = ["checksum/differs", "checksum/missing", "content/no-backup"];
+        assert!(code.iter().any(|code| notice.contains(code)), "{mishap}: {notice}");
+        shell.ok(back_up);
+        assert_eq!(count(&shell), "2", "{mishap}");
+        shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
+    }
+}
+
+/// A report lists only the first findings of each kind, so these backups cannot show that nothing more was lost.
+#[test]
+fn an_archive_with_unlisted_loss_warnings_replaces_none() {
+    let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1";
+    let pack = "mv site inner; mkdir site; tar -C inner -cf site/inner.tar .";
+    for (empty_dumps, arrange) in [(9, pack), (101, ":"), (1010, ":")] {
+        let setup = format!("for n in $(seq {empty_dumps}); do : > site/db$n.sql; done; seq 9 > site/data; {arrange}");
+        let shell = Shell::new(&format!("mkdir -m 700 b site; {setup}"));
+        shell.ok(&format!("{back_up}; {back_up}"));
+        assert_eq!(shell.ok("ls b/*.tar | wc -l").trim(), "2", "{empty_dumps}");
+
+        shell.ok(&format!("{back_up} --severity content/no-backup=info"));
+        assert_eq!(shell.ok("ls b/*.tar | wc -l").trim(), "1", "{empty_dumps}");
+    }
+}
+
 #[test]
 fn unknown_files_are_not_deleted() {
     let series = Series::new((1..=3).map(|day| START + day * DAY));

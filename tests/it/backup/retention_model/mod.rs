@@ -71,8 +71,9 @@ fn a_backup_by_a_joined_machine_does_not_let_a_clone_replace_its_original() {
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
-    for blindness in [Blindness::Damage, Blindness::Origin, Blindness::Secret, Blindness::Size, Blindness::Warnings] {
-        assert!((0..1000).any(|seed| play(seed, blindness).is_err()), "{blindness:?}");
+    use Blindness::{Damage, Members, Origin, Secret, Size, Warnings};
+    for blindness in [Damage, Origin, Secret, Size, Warnings, Members] {
+        assert!((0..10_000).any(|seed| play(seed, blindness).is_err()), "{blindness:?}");
     }
 }
 

@@ -16,7 +16,7 @@ pub fn check_deletion(deleted: &Archive, world: &World) -> Result<(), String> {
         let is_usable = !other.is_rotten && !other.is_moved;
         let has_secret =
             other.passphrase == deleted.passphrase || deleted.accepted_passphrases.contains(&other.passphrase);
-        let has_data = other.data_bytes * 2 >= deleted.data_bytes && (deleted.has_bad_file || !other.has_bad_file);
+        let has_data = other.data_bytes * 2 >= deleted.data_bytes && other.bad_files.is_subset(&deleted.bad_files);
         other.time > deleted.time && is_usable && has_secret && has_data && stands_in_for(other, deleted, world)
     };
     if world.archives.iter().any(is_survivor) {

@@ -24,6 +24,8 @@ pub enum Blindness {
     Secret,
     Size,
     Warnings,
+    /// The warnings do not say which member they are about.
+    Members,
 }
 
 pub struct Site {
@@ -78,7 +80,12 @@ impl Site {
             Event::Resize { host, percent } => {
                 world.host(host).data_bytes = world.host(host).data_bytes * percent / 100
             }
-            Event::ToggleBadFile { host } => world.host(host).has_bad_file ^= true,
+            Event::ToggleBadFile { host, file } => {
+                let bad_files = &mut world.host(host).bad_files;
+                if !bad_files.remove(file) {
+                    bad_files.insert(file);
+                }
+            }
             Event::ClockJump { host, days } => world.host(host).clock_error = days * 24 * HOUR,
         }
         Ok(())
@@ -95,9 +102,12 @@ impl Site {
         receipt.archive = self.world.new_name("archive");
         receipt.verdict = Overall::Pass;
         receipt.content_bytes = Some(if self.blindness == Blindness::Size { 1 } else { host.data_bytes });
-        if host.has_bad_file && self.blindness != Blindness::Warnings {
-            let warning = json!({ "code": "checksum/differs", "severity": "warning", "message": "differs" });
-            let findings = vec![serde_json::from_value(warning).unwrap()];
+        if !host.bad_files.is_empty() && self.blindness != Blindness::Warnings {
+            let warnings = host.bad_files.iter().map(|file| {
+                let entry = if self.blindness == Blindness::Members { "file" } else { file };
+                json!({ "code": "checksum/differs", "severity": "warning", "message": "differs", "entry": entry })
+            });
+            let findings = serde_json::from_value(warnings.collect()).unwrap();
             receipt.report = Some(Report::new(Overall::Pass, vec![ArchiveRecord { findings, ..Default::default() }]));
         }
         let boot = Some(Boot { id: format!("boot{index}"), started: time(host.booted) });
@@ -121,7 +131,7 @@ impl Site {
             host_name: host.name,
             passphrase: host.passphrase,
             data_bytes: host.data_bytes,
-            has_bad_file: host.has_bad_file,
+            bad_files: host.bad_files,
             time: self.world.now,
             is_rotten: false,
             is_moved: false,

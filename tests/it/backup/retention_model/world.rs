@@ -67,6 +67,7 @@ pub enum Event {
     /// A file of a host starts or stops to differ from its checksum list. Backups pass with a warning meanwhile.
     ToggleBadFile {
         host: usize,
+        file: &'static str,
     },
     /// The clock of a host is wrong by this many days from now on.
     ClockJump {
@@ -81,7 +82,7 @@ pub struct Host {
     pub name: String,
     pub passphrase: usize,
     pub data_bytes: u64,
-    pub has_bad_file: bool,
+    pub bad_files: BTreeSet<&'static str>,
     pub clock_error: i64,
     /// When the host was started.
     pub booted: i64,
@@ -95,7 +96,7 @@ pub struct Archive {
     pub host_name: String,
     pub passphrase: usize,
     pub data_bytes: u64,
-    pub has_bad_file: bool,
+    pub bad_files: BTreeSet<&'static str>,
     /// When it was really written.
     pub time: i64,
     pub is_rotten: bool,
@@ -127,7 +128,7 @@ impl World {
             name: "web".to_owned(),
             passphrase: 0,
             data_bytes: 1 << 20,
-            has_bad_file: false,
+            bad_files: BTreeSet::new(),
             clock_error: 0,
             booted: START,
         };
@@ -174,7 +175,7 @@ impl Random {
     pub fn event(&mut self) -> Event {
         // The newest archives are the usual witnesses, so incidents hit them most often.
         let (host, archive) = (self.below(6), [0, 0, 0, 1, 2, 3][self.below(6)]);
-        match self.below(41) {
+        match self.below(43) {
             0..=2 => Event::BackupOnFullDisk { host, succeeds: self.below(2) == 0 },
             3 => Event::FailedBackup { host },
             4..=5 => Event::Prune,
@@ -188,7 +189,7 @@ impl Random {
             16 => Event::Namesake { host },
             17..=18 => Event::Resize { host, percent: [1, 40, 60, 300][self.below(4)] },
             19 => Event::ClockJump { host, days: [-400, -2, 0, 2, 400][self.below(5)] },
-            20 => Event::ToggleBadFile { host },
+            20..=22 => Event::ToggleBadFile { host, file: ["db1", "db2"][self.below(2)] },
             _ => Event::Backup { host, hours: [1, 24, 24, 24, 240][self.below(5)] },
         }
     }
