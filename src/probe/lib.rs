@@ -80,7 +80,7 @@ mod sqlite;
 mod swarm_state;
 mod text;
 
-pub use by_content::{damage_probe, database_log_probe, finds_all_damage, is_image_part};
+pub use by_content::{EMPTY_FACT, damage_probe, database_log_probe, finds_all_damage, is_image_part, means_no_data};
 pub use catalog::{PROBES, find_probe};
 pub use checksums::{
     ArchiveFiles, BackupPart, ChecksumAlgorithms, ChecksumComparison, ChecksumHasher, ChecksumReport, EarlyFile,

@@ -27,6 +27,8 @@ pub enum Treatment {
     Fail,
     /// It may be what a failed backup left behind, but such files also occur for harmless reasons.
     Warn,
+    /// It is usually harmless, but means a loss if an earlier backup had data under the same name.
+    Note,
     /// It may be a backup, but veritar cannot check it.
     CannotCheck,
     /// It is not a backup.
@@ -37,7 +39,7 @@ pub enum Treatment {
 pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOrigin) -> Treatment {
     use ContentKind as Kind;
     use ExpectedContent::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
-    use Treatment::{CannotCheck, Check, Fail, Skip, Warn};
+    use Treatment::{CannotCheck, Check, Fail, Note, Skip, Warn};
 
     // Each row gives the treatment for a named file, for a file that a search found, and for a member.
     let (named, found, member) = match (kind, promise) {
@@ -68,7 +70,8 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOri
         | (Kind::Empty | Kind::ShortText | Kind::Mangled, Wrapped | Dump) => (Fail, Fail, Warn),
         // Source trees have empty SQL files, and applications create empty databases.
         (Kind::Empty | Kind::ShortText, Sql) => (Fail, Warn, Warn),
-        (Kind::Empty, Database) | (Kind::Mangled, Sql) => (Fail, Fail, Skip),
+        (Kind::Empty, Database) => (Fail, Fail, Note),
+        (Kind::Mangled, Sql) => (Fail, Fail, Skip),
         (Kind::Empty | Kind::Zeros, Hint) => (Fail, Fail, Skip),
         (Kind::Empty | Kind::Zeros | Kind::ErrorMessage | Kind::Mangled, _) => (Fail, Skip, Skip),
 

@@ -174,7 +174,7 @@ impl Plan<'_> {
                 });
             }
             let (name, version) = (captured("database"), captured("server_version"));
-            found.push(Database { member, kind, name, version, is_packed: false });
+            found.push(Database { member, kind, name, version, is_packed: false, is_empty: false });
         }
 
         // `pg_dumpall` creates the roles that other dumps need, so it comes first.
@@ -216,8 +216,7 @@ impl Plan<'_> {
         if let Some(rules) = archive.rules.iter().find(|rules| !GENERIC_RULES.contains(&&*rules.id)) {
             needs.push(format!("this is a backup of a product ({}), so follow its manual if it has one", rules.title));
         }
-        let of_kind = |kind| dumps.iter().filter(|dump| dump.database.kind == kind).count();
-        if dumps.iter().any(|dump| of_kind(dump.database.kind) >= Database::MAX_PER_KIND) {
+        if dumps.iter().any(|dump| dump.database.is_at_limit(dumps.iter().map(|listed| &listed.database))) {
             needs.push(format!("the steps above cover only the first {} databases of a kind", Database::MAX_PER_KIND));
         }
 

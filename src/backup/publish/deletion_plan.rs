@@ -3,7 +3,7 @@
 //!
 //! Every archive is kept unless the retention policy lets it expire **and** it has a [`Witness`]: a newer archive that
 //! is kept, is intact now, backs up the same thing, opens with the same secret, is not much smaller, and has no new
-//! warning about lost data. This module does no I/O. When it needs to know whether an archive is intact, it lists the
+//! sign of lost data. This module does no I/O. When it needs to know whether an archive is intact, it lists the
 //! archive in [`DeletionPlan::to_check`], and the caller checks it.
 //!
 //! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
@@ -254,8 +254,8 @@ impl<'a> WitnessConditions<'a> {
         }
 
         // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
-        let old_warnings = old.loss_warnings();
-        candidates.retain(|newer| newer.receipt.loss_warnings().are_no_worse_than(&old_warnings));
+        let old_losses = old.loss_evidence();
+        candidates.retain(|newer| newer.receipt.loss_evidence().further_loss(&old_losses).is_none());
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),

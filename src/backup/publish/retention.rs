@@ -246,8 +246,8 @@ impl Pruner {
         for (receipt, reasons) in &plan.kept {
             expired.kept.push((path_of(receipt), reasons.clone()));
             let doubt = match reasons.as_slice() {
-                [KeepReason::Larger] => "all newer archives contain less than half as much data",
-                [KeepReason::PossibleLoss] => "the newer archives have warnings about missing or damaged data",
+                [KeepReason::Larger] => "all newer archives contain less than half as much data".to_owned(),
+                [KeepReason::PossibleLoss] => describe_possible_loss(receipt, plan),
                 _ => continue,
             };
             expired.warnings.push(format!(
@@ -269,6 +269,15 @@ impl Pruner {
             }
         }
         expired
+    }
+}
+
+/// Explains why the newer archives do not replace the archive of `receipt`, with the newest one as the example.
+fn describe_possible_loss(receipt: &Receipt, plan: &DeletionPlan<'_>) -> String {
+    let newest = plan.kept.last().map(|(newest, _)| newest.loss_evidence());
+    match newest.and_then(|newest| newest.further_loss(&receipt.loss_evidence())) {
+        Some(loss) => format!("the newer archives may have lost data ({loss})"),
+        None => "the newer archives may have lost data".to_owned(),
     }
 }
 

@@ -7,35 +7,40 @@ use std::collections::BTreeSet;
 
 use veritar_core::code::Severity;
 use veritar_core::escaped_message;
-use veritar_verify::document::{Finding, LossWarnings, Receipt};
+use veritar_verify::document::{Finding, LossEvidence, Receipt};
 
 /// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EarlierWarnings {
     /// The warnings in its receipt, and the codes of its findings.
     warnings: BTreeSet<String>,
-    losses: LossWarnings,
+    losses: LossEvidence,
 }
 
 impl EarlierWarnings {
     pub(crate) fn of(receipt: &Receipt) -> Self {
         let codes = findings(receipt).map(|finding| finding.code.to_string());
-        Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect(), losses: receipt.loss_warnings() }
+        Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect(), losses: receipt.loss_evidence() }
     }
 
-    /// Returns the warnings in `receipt` that the earlier backup did not have. These are the run's own warnings, and
-    /// the first new finding with each code. A finding is new if its code is new, or if it reports a further loss.
+    /// Returns the warnings in `receipt` that the earlier backup did not have. These are the run's own warnings, the
+    /// first new finding with each code, and the first database that has become empty. A finding is new if its code is
+    /// new, or if it reports a further loss.
     pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
         let own_warnings = receipt.warnings.iter().filter(|warning| !self.warnings.contains(*warning));
         let mut new: Vec<String> = own_warnings.cloned().collect();
 
-        let losses = receipt.loss_warnings();
+        let losses = receipt.loss_evidence();
         let mut seen_codes = BTreeSet::new();
         for finding in findings(receipt).filter(|finding| finding.severity == Severity::Warning) {
             let is_new = !self.warnings.contains(&*finding.code) || losses.is_new(finding, &self.losses);
             if is_new && seen_codes.insert(&finding.code) {
                 new.push(describe(finding));
             }
+        }
+
+        if let Some(member) = losses.emptied_databases(&self.losses).next() {
+            new.push(format!("{member} is empty, although it had data in the previous backup"));
         }
         new
     }

@@ -17,6 +17,7 @@ use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
+use crate::by_content::EMPTY_FACT;
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
 
@@ -466,6 +467,9 @@ impl DumpContents {
             let message = "the database is empty and has no tables; check its path, because sqlite3 creates an empty \
                 database if the path is wrong";
             result.add_fault(&code::SQLITE_NO_TABLE, None, message);
+        } else if self.program == SqlProgram::Sqlite && self.restored.tables > 0 && !self.restored.has_rows {
+            // This is no fault, because many applications have SQLite databases without rows.
+            result.add_fact(EMPTY_FACT, "yes");
         }
 
         // A row with the wrong number of columns is only reported if no other damage explains it.

@@ -4,8 +4,8 @@
 //! layer. A new field in [`Outcome`] would break programs that build that struct with a literal.
 
 use veritar_archive::SingleFile;
-use veritar_core::{MAX_PATH_BYTES, normalized};
-use veritar_probe::ProbeResult;
+use veritar_core::{Finding, MAX_PATH_BYTES, normalized};
+use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
 use veritar_rule::{ARCHIVE_ONLY, AppliedRuleSet};
 
 use crate::document::{Database, DatabaseKind};
@@ -36,11 +36,12 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         name: fact("database"),
         version: fact("server-version"),
         is_packed: false,
+        is_empty: fact(EMPTY_FACT).is_some(),
     })
 }
 
 /// Describes an inner archive that `pg_dump --format tar` wrote. The path is left empty.
-pub(super) fn from_inner_rules(rules: &[AppliedRuleSet]) -> Option<Database> {
+pub(super) fn from_inner_rules(rules: &[AppliedRuleSet], findings: &[Finding]) -> Option<Database> {
     let is_at_top = |set: &&AppliedRuleSet| set.root.as_ref().is_none_or(Vec::is_empty);
     let set = rules.iter().filter(is_at_top).find(|set| set.id == POSTGRES_DUMP_RULES)?;
     let captured = |name: &str| set.captures.iter().find(|(known, _)| known == name).map(|(_, value)| value.clone());
@@ -50,6 +51,7 @@ pub(super) fn from_inner_rules(rules: &[AppliedRuleSet]) -> Option<Database> {
         name: captured("database"),
         version: captured("server_version"),
         is_packed: true,
+        is_empty: findings.iter().any(|finding| means_no_data(finding.code)),
     })
 }
 
@@ -61,8 +63,7 @@ impl DatabaseList {
     /// Adds the member at `path`. A path that a command could not spell is left out.
     pub(crate) fn add(&mut self, path: &[u8], database: Database) {
         // The limit applies to each kind, so that many small SQLite files cannot crowd out a dump.
-        let of_same_kind = self.0.iter().filter(|known| known.kind == database.kind).count();
-        if of_same_kind >= Database::MAX_PER_KIND || path.len() >= MAX_PATH_BYTES {
+        if database.is_at_limit(&self.0) || path.len() >= MAX_PATH_BYTES {
             return;
         }
         let Ok(member) = String::from_utf8(normalized(path).into_owned()) else { return };

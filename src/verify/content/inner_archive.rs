@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, classify};
+use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, classify};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::TrustPolicy;
@@ -151,7 +151,12 @@ impl InnerArchive {
                 while let Some(chunk) = reader.take(CHUNK_BYTES)? {
                     run.update(&chunk.bytes);
                 }
-                run.finish(name)
+                let is_empty_backup = run.is_empty_tar(name) && self.is_wrapped_archive();
+                let mut content = run.finish(name);
+                if is_empty_backup {
+                    content.set_faults([no_backup::archive_without_members()]);
+                }
+                content
             }
             _ => {
                 let content = no_backup::result(kind, name, head);
@@ -159,6 +164,12 @@ impl InnerArchive {
             }
         };
         Ok(with_layers(content, reader.close()?))
+    }
+
+    /// Whether the member is a compressed or encrypted archive. If such an archive has no members, it is treated like a
+    /// file of 0 bytes with its name. A plain archive without members is common as the layer of an image.
+    fn is_wrapped_archive(&self) -> bool {
+        self.kind == ContentKind::Layer && FileName::new(&self.path).promise() == ExpectedContent::Archive
     }
 
     fn read_decoded_start(&self, reader: &mut ArchiveReader) -> Result<Option<Vec<u8>>, Error> {
@@ -193,7 +204,7 @@ impl InnerArchive {
         let outcome = read.conclude(options);
         let database = match is_single_file {
             true => only_file.map(|database| Database { is_packed: true, ..database }),
-            false => databases::from_inner_rules(&outcome.rules),
+            false => databases::from_inner_rules(&outcome.rules, &outcome.findings),
         };
 
         let is_about_no_data = |finding: &Finding| [&code::TAR_NO_FILES, &code::TAR_NO_MEMBERS].contains(&finding.code);
@@ -206,6 +217,10 @@ impl InnerArchive {
         let mut damage = Vec::new();
         let mut incomplete = Vec::new();
         for finding in outcome.findings {
+            if finding.code == &code::TAR_NO_MEMBERS && self.is_wrapped_archive() {
+                damage.push(no_backup::archive_without_members());
+                continue;
+            }
             // A member need not be a backup, so it may be empty or come from an unknown product.
             if is_about_no_data(&finding) || finding.code == &code::RULES_NONE {
                 continue;

@@ -12,6 +12,9 @@ use veritar_probe::ContentFault;
 
 use super::{ContentCounts, MemberResult};
 
+/// The start of a message about a member that is not certain to be a failed backup.
+const POSSIBLE_BACKUP: &str = "the member may be meant as a backup, but";
+
 /// Returns the result for a member of this `kind` that begins with `head`.
 pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> MemberResult {
     let diagnosis = || diagnose(head, &RawHeader::is_header).map(|cause| cause.message);
@@ -48,13 +51,20 @@ pub(super) fn split_part() -> MemberResult {
     result
 }
 
-/// Builds the result for a `treatment`, which says whether such a member is ignored, is an error or a warning, or
-/// cannot be checked. `description` completes the message.
+/// Returns the warning about a member that is an intact archive, but contains nothing.
+pub(super) fn archive_without_members() -> ContentFault {
+    let message = format!("{POSSIBLE_BACKUP} it is an archive without members");
+    ContentFault { code: &code::CONTENT_NO_BACKUP, severity: Some(Severity::Warning), message, offset: None }
+}
+
+/// Builds the result for a `treatment`, which says whether such a member is ignored, causes a finding, or cannot be
+/// checked. `description` completes the message.
 fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> MemberResult {
     let (code, severity, introduction) = match treatment {
         Treatment::Check | Treatment::Skip => return MemberResult::with_data(),
         Treatment::Fail => (&code::CONTENT_NO_BACKUP, Severity::Error, "the member is named like a backup, but"),
-        Treatment::Warn => (&code::CONTENT_NO_BACKUP, Severity::Warning, "the member may be meant as a backup, but"),
+        Treatment::Warn => (&code::CONTENT_NO_BACKUP, Severity::Warning, POSSIBLE_BACKUP),
+        Treatment::Note => (&code::CONTENT_NO_BACKUP, Severity::Info, POSSIBLE_BACKUP),
         Treatment::CannotCheck => (&code::CONTENT_NOT_CHECKED, Severity::Info, "the content was not checked:"),
     };
     let mut result = match treatment {
@@ -89,15 +99,18 @@ impl ZeroRun {
         }
     }
 
+    /// Whether the member is a tar without members, which consists of zeros.
+    pub(super) fn is_empty_tar(&self, name: FileName<'_>) -> bool {
+        let has_its_size = self.zeros <= MAX_EMPTY_ARCHIVE_BYTES && self.zeros.is_multiple_of(to_u64(BLOCK_BYTES));
+        has_its_size && !self.has_non_zero_byte && name.promise() == ExpectedContent::Archive
+    }
+
     pub(super) fn finish(self, name: FileName<'_>) -> MemberResult {
-        let Self { zeros, has_non_zero_byte } = self;
-        // An empty tar consists of zeros. It is intact, and it is a legitimate member, for example as a layer of an
-        // image.
-        let has_size_of_empty_tar = zeros <= MAX_EMPTY_ARCHIVE_BYTES && zeros.is_multiple_of(to_u64(BLOCK_BYTES));
-        let looks_like_empty_tar = has_size_of_empty_tar && !has_non_zero_byte;
-        if looks_like_empty_tar && name.promise() == ExpectedContent::Archive {
+        // An empty tar is intact, and it is a legitimate member, for example as a layer of an image.
+        if self.is_empty_tar(name) {
             return MemberResult::default();
         }
+        let Self { zeros, has_non_zero_byte } = self;
         let description = || match has_non_zero_byte {
             true => format!("it begins with {zeros} zeros"),
             false => format!("it contains only zeros ({zeros} bytes)"),

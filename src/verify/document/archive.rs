@@ -70,8 +70,8 @@ pub struct ArchiveRecord {
     /// How many members had their content checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content_checks: Option<ContentChecks>,
-    /// The members that are dumps or databases, up to 50 of each kind. They are not listed for the backup of a product
-    /// that restores its databases itself.
+    /// The members that are dumps or databases, up to 50 of each kind with data and 50 without. They are not listed for
+    /// the backup of a product that restores its databases itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<Database>,
     /// The private keys and tokens in the archive.
@@ -373,9 +373,11 @@ impl Finding {
         code::find(&self.code).filter(|_| self.severity == Severity::Warning)
     }
 
-    /// Returns the escaped path of the member that the finding is about, unless the message already contains that path.
+    /// Returns the escaped path of the member that the finding is about, unless the message already names it.
     pub fn unnamed_member(&self) -> Option<String> {
         let path = veritar_core::escaped_short(&self.entry.clone()?.into_bytes().ok()?);
-        (!self.message.contains(&path)).then_some(path)
+        let mut words = self.message.split([' ', ',', ':', ';']);
+        let is_named = words.any(|word| word == path);
+        (!is_named).then_some(path)
     }
 }

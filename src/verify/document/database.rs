@@ -22,11 +22,21 @@ pub struct Database {
     /// Whether the member is itself compressed, encrypted or a tar.
     #[serde(default, rename = "packed", skip_serializing_if = "std::ops::Not::not")]
     pub is_packed: bool,
+    /// Whether the dump or database is known to have no tables, or no rows in any table.
+    #[serde(default, rename = "empty", skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
 }
 
 impl Database {
-    /// A report lists at most this many members of each kind. That is enough for one dump of each database of a server.
+    /// A report lists at most this many members of each kind that have data, and as many empty ones.
     pub const MAX_PER_KIND: usize = 50;
+
+    /// Whether `listed` has no room for another member like this one, so that such members may have been left out.
+    #[must_use]
+    pub fn is_at_limit<'a>(&self, listed: impl IntoIterator<Item = &'a Self>) -> bool {
+        let is_alike = |other: &&Self| other.kind == self.kind && other.is_empty == self.is_empty;
+        listed.into_iter().filter(is_alike).count() >= Self::MAX_PER_KIND
+    }
 }
 
 /// The format of a dump or database.

@@ -39,7 +39,7 @@ pub use database::{Database, DatabaseKind};
 pub use extraction::{ExtractionReport, ExtractionStatus, SalvageReport};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use listing::MemberLine;
-pub use loss::{LossWarnings, suggests_data_loss};
+pub use loss::{LossEvidence, suggests_data_loss};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_sizes::{is_much_smaller, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};

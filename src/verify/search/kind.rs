@@ -133,7 +133,7 @@ fn role(kind: ContentKind, name: FileName<'_>) -> FileKind {
         // A faulty backup still counts as a backup, so that its verification reports the problem.
         Treatment::Check | Treatment::Fail | Treatment::CannotCheck => FileKind::Backup,
         Treatment::Warn => FileKind::Suspect,
-        Treatment::Skip => FileKind::Other,
+        Treatment::Note | Treatment::Skip => FileKind::Other,
     }
 }
 

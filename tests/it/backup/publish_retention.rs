@@ -293,6 +293,57 @@ fn a_permanent_loss_warning_does_not_hide_a_new_one() {
     }
 }
 
+/// An empty database is normal, so it only counts as a loss if it had data before. tar and diff show that an archive
+/// with that data remains.
+#[test]
+fn the_last_archive_before_a_database_became_empty_is_kept() {
+    let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet 2>&1";
+    let count = |shell: &Shell| shell.ok("ls b/*.tar | wc -l").trim().to_owned();
+    let setup =
+        "mkdir -m 700 b site; seq 30000 > site/data; sqlite3 full.db 'create table t(a); insert into t values(1)'";
+
+    // The columns are the suffix of the file, and the commands that print it with and without data.
+    for (suffix, full, empty) in [
+        ("sql", "sqlite3 full.db .dump", "sqlite3 typo.db .dump"),
+        ("sql.gz", "sqlite3 full.db .dump | gzip", "sqlite3 typo.db .dump | gzip"),
+        ("db", "cat full.db", "sqlite3 typo.db vacuum; cat typo.db"),
+        ("sql", "sqlite3 full.db .dump", "sqlite3 :memory: 'create table t(a)' .dump"),
+        ("db", "cat full.db", ":"),
+        ("tar.gz", "tar -cz full.db", "tar -cz -T /dev/null"),
+    ] {
+        for names in [["shop", "shop"], ["shop-2030-01-04", "shop-2030-01-05"]] {
+            let [before, after] = names.map(|name| format!("site/{name}.{suffix}"));
+            let shell = Shell::new(&format!("{setup}; ({full}) > {before}; ({empty}) > site/unused.{suffix}"));
+            shell.ok(&format!("{back_up}; cp -a site good; rm {before}; ({empty}) > {after}"));
+
+            let member = after.trim_start_matches("site/");
+            assert!(shell.ok(back_up).contains(member), "{after}: {empty}");
+            assert!(shell.ok(back_up).contains(member), "the warning about the kept archive names the member");
+            assert_eq!(count(&shell), "2", "{after}: {empty}");
+            shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
+
+            // Deletion resumes when the data is back, although an application has created another empty database.
+            shell.ok(&format!("({full}) > {after}; : > site/cache.db; sqlite3 site/new.db vacuum"));
+            assert_eq!(shell.ok(back_up), "", "{after}: {empty}");
+            assert_eq!(count(&shell), "1", "{after}: {empty}");
+        }
+    }
+}
+
+/// A receipt lists only the first databases. The one that loses its data comes after those.
+#[test]
+fn the_last_archive_before_an_unlisted_database_became_empty_is_kept() {
+    let back_up = "veritar backup command --name site --to b --unencrypted --keep-last 1 --quiet -- \
+        tar --sort=name -c site";
+    let setup = "mkdir -m 700 b site; sqlite3 full.db 'create table t(a); insert into t values(1)'; \
+        sqlite3 empty.db vacuum; cp full.db site/last.db; head -c 9999 /dev/urandom > site/data";
+    for others in ["full.db", "empty.db"] {
+        let shell = Shell::new(&format!("{setup}; for n in $(seq 60); do cp {others} site/customer$n.db; done"));
+        shell.ok(&format!("{back_up}; cp -a site good; cp empty.db site/last.db; {back_up}; {back_up}"));
+        shell.ok("mkdir old; tar -C old -xf $(ls -tr b/site* | grep -v json | sed -n 1p); diff -r good old/site");
+    }
+}
+
 /// A report lists only the first findings of each kind, so these backups cannot show that nothing more was lost.
 #[test]
 fn an_archive_with_unlisted_loss_warnings_replaces_none() {

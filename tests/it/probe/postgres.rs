@@ -446,9 +446,18 @@ fn useless_dumps_are_pointed_out() {
                 _ => format!("pg_dump --format {format} {options} > dump"),
             });
             let outcome = server.verify("dump");
+            let is_empty = ["dump/no-table", "dump/no-rows"].contains(&expected);
             let expected: Vec<&str> = Some(expected).filter(|code| !code.is_empty()).into_iter().collect();
             assert_eq!(problems(&outcome), expected, "{format} {options}");
             assert_eq!(outcome.verdict, Verdict::Pass, "{format} {options}");
+
+            // For a dump among other files, the report only records that it is empty, for retention to compare.
+            if format != "directory" {
+                server.shell("tar cf outer.tar dump");
+                let databases = server.verify("outer.tar").databases();
+                let recorded: Vec<bool> = databases.iter().map(|database| database.is_empty).collect();
+                assert_eq!(recorded, [is_empty], "{format} {options}");
+            }
         }
     }
     // psql decides: the table has no place in a new database.

@@ -97,7 +97,7 @@ impl<'c, 'a> Comparison<'c, 'a> {
     fn report_not_found(&self, located: &LocatedList<'_>, not_found: &[&[u8]], faults: &mut Faults) {
         let Some(first) = not_found.first() else { return };
         let listed_count = located.list.files.len().saturating_add(located.list.absolute.len());
-        // Retention reads the number of absent files from these words (see `LossWarnings`).
+        // Retention reads the number of absent files from these words (see `LossEvidence`).
         let subject = format!("{} of {listed_count} listed files, such as {},", not_found.len(), escaped_short(first));
 
         let reason = match self.absence {
