@@ -824,6 +824,10 @@ codes! {
         "member is named like a backup but does not contain one",
         "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",
         "Check the exit status and error output of the command that wrote the member, then run the backup again.";
+    CONTENT_EMPTY_ARCHIVE = "content/empty-archive", Info, Fail,
+        "member is an archive that contains no data",
+        "That is normal for an unused directory. It also happens if the directory was not mounted, or if its path was wrong.",
+        "If the member should contain files, check the command that wrote it. Otherwise, no action is needed.";
     CONTENT_NOT_CHECKED = "content/not-checked", Info, Inconclusive,
         "content of a member could not be checked",
         "The member may be a backup, but veritar cannot read it. Either it is encrypted with a different passphrase or key, or its format is not supported.",

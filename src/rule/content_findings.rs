@@ -74,6 +74,10 @@ fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> boo
         let has_probe = claims.iter().any(|claim| claim.has_probe);
         return fault.severity == Some(Severity::Error) && !has_probe;
     }
+    if fault.code == &code::CONTENT_EMPTY_ARCHIVE {
+        // The rules of a product decide which of its inner archives may be empty.
+        return false;
+    }
     if fault.code == &code::SQL_SYNTAX {
         // The automatic check has to guess the SQL dialect, so this fault can be a false alarm. For example, the
         // routine files of mydumper look like a dump, but their statements do not end with `;`.

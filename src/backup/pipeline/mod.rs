@@ -278,6 +278,8 @@ fn run(
             result.receipt.set_content_bytes(totals.payload_bytes);
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
+        // They depend on the report, which is therefore added now.
+        result.finish_receipt(context);
         for warning in pruner.predict_after(&assume_passed(&result.receipt, series)).all_warnings() {
             result.receipt.add_warning(warning);
         }

@@ -109,15 +109,16 @@ pub(super) fn latest_good(series: &JoinedSeries) -> Option<&Receipt> {
     series.receipts.iter().rfind(|receipt| receipt.has_passed())
 }
 
-/// Returns the receipt that the backup will have if it passes, so that deletions can be planned in advance. While the
-/// size of the backup is unknown, the size of the latest good backup is used.
+/// Returns the receipt that the backup will have if it passes, so that deletions can be planned in advance. Until the
+/// archive has been verified, it is assumed to have the size and the report of the latest good backup.
 pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt {
     let mut assumed = receipt.clone();
     assumed.verdict = Overall::Pass;
-    assumed.report = None;
-    if let Some(latest) = latest_good(series)
-        && receipt.content_bytes.is_none()
-    {
+    let Some(latest) = latest_good(series) else { return assumed };
+    if !receipt.has_passed() {
+        assumed.report.clone_from(&latest.report);
+    }
+    if receipt.content_bytes.is_none() {
         assumed.bytes = latest.bytes;
         assumed.content_bytes = latest.content_size();
     }

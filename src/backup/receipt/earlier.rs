@@ -39,7 +39,7 @@ impl EarlierWarnings {
             }
         }
 
-        if let Some(member) = losses.emptied_databases(&self.losses).next() {
+        if let Some(member) = losses.emptied_database(&self.losses) {
             new.push(format!("{member} is empty, although it had data in the previous backup"));
         }
         new

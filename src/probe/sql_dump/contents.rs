@@ -17,7 +17,6 @@ use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
 use super::values::Flaw;
-use crate::by_content::EMPTY_FACT;
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
 
@@ -437,10 +436,17 @@ impl DumpContents {
     }
 
     /// Reports a dump that is complete but wholly or partly useless, for example because it has no rows. Dumps by
-    /// SQLite and by unknown programs are skipped, because too little is known about their content.
+    /// unknown programs are skipped, because too little is known about their content.
     pub(super) fn report_usefulness(&self, result: &mut ProbeResult) {
         let has_only_roles = self.program == SqlProgram::PgDumpAll && !self.has_database;
-        if matches!(self.program, SqlProgram::Sqlite | SqlProgram::Unknown) || has_only_roles {
+        if self.program == SqlProgram::Unknown || has_only_roles {
+            return;
+        }
+        if self.program == SqlProgram::Sqlite {
+            // An SQLite dump without tables has a fault of its own.
+            if self.restored.tables > 0 {
+                self.restored.report(result);
+            }
             return;
         }
 
@@ -467,9 +473,6 @@ impl DumpContents {
             let message = "the database is empty and has no tables; check its path, because sqlite3 creates an empty \
                 database if the path is wrong";
             result.add_fault(&code::SQLITE_NO_TABLE, None, message);
-        } else if self.program == SqlProgram::Sqlite && self.restored.tables > 0 && !self.restored.has_rows {
-            // This is no fault, because many applications have SQLite databases without rows.
-            result.add_fact(EMPTY_FACT, "yes");
         }
 
         // A row with the wrong number of columns is only reported if no other damage explains it.

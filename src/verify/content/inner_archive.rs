@@ -222,7 +222,14 @@ impl InnerArchive {
                 continue;
             }
             // A member need not be a backup, so it may be empty or come from an unknown product.
-            if is_about_no_data(&finding) || finding.code == &code::RULES_NONE {
+            if is_about_no_data(&finding) {
+                let is_named_like_archive = FileName::new(&self.path).promise() == ExpectedContent::Archive;
+                if is_named_like_archive || kind == ContentKind::Zip {
+                    damage.push(no_backup::empty_archive(&finding.message));
+                }
+                continue;
+            }
+            if finding.code == &code::RULES_NONE {
                 continue;
             }
             let runs_commands = finding.code == &code::SQL_RUNS_COMMANDS;

@@ -57,6 +57,12 @@ pub(super) fn archive_without_members() -> ContentFault {
     ContentFault { code: &code::CONTENT_NO_BACKUP, severity: Some(Severity::Warning), message, offset: None }
 }
 
+/// Returns the note about a member that is an intact archive, but has no data for this `reason`.
+pub(super) fn empty_archive(reason: &str) -> ContentFault {
+    let message = format!("inner archive has no data: {reason}");
+    ContentFault { code: &code::CONTENT_EMPTY_ARCHIVE, severity: None, message, offset: None }
+}
+
 /// Builds the result for a `treatment`, which says whether such a member is ignored, causes a finding, or cannot be
 /// checked. `description` completes the message.
 fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> MemberResult {
@@ -108,7 +114,9 @@ impl ZeroRun {
     pub(super) fn finish(self, name: FileName<'_>) -> MemberResult {
         // An empty tar is intact, and it is a legitimate member, for example as a layer of an image.
         if self.is_empty_tar(name) {
-            return MemberResult::default();
+            let mut result = MemberResult::default();
+            result.set_faults([empty_archive("it has no members")]);
+            return result;
         }
         let Self { zeros, has_non_zero_byte } = self;
         let description = || match has_non_zero_byte {

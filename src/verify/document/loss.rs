@@ -2,13 +2,15 @@
 //! *loss warnings* and by their empty databases.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use veritar_core::code::{self, Code, Severity};
+use veritar_core::code::{self, Code};
 use veritar_core::{escaped_short, normalized};
 use veritar_probe::MAX_FAULTS_PER_CODE;
 
-use super::{ArchiveRecord, Database, Finding, Receipt};
+use super::database_states::DatabaseStates;
+use super::undated_path::UndatedPath;
+use super::{ArchiveRecord, Finding, Receipt};
 
 /// The warnings that mean that data may have been lost, although there is also a harmless explanation.
 const LOSS_WARNINGS: [&Code; 5] = [
@@ -19,8 +21,9 @@ const LOSS_WARNINGS: [&Code; 5] = [
     &code::TAR_LONG_PADDING,
 ];
 
-/// The warnings about an empty dump. They are normal for some sources, so they only suggest a loss when they are new.
-const EMPTINESS_WARNINGS: [&Code; 3] = [&code::CONTENT_NO_BACKUP, &code::DUMP_NO_ROWS, &code::DUMP_NO_TABLE];
+/// The findings about an empty member. They are normal for some sources, so they only suggest a loss when they are new.
+const EMPTINESS_FINDINGS: [&Code; 4] =
+    [&code::CONTENT_EMPTY_ARCHIVE, &code::CONTENT_NO_BACKUP, &code::DUMP_NO_ROWS, &code::DUMP_NO_TABLE];
 
 /// Whether `code` is one of the warnings that data may have been lost. An archive with such a warning can pass, but
 /// reports do not call it intact, and an outer archive inherits the warning.
@@ -38,13 +41,7 @@ pub struct LossEvidence {
     warnings: BTreeMap<Place, Affected>,
     /// Whether the backup may have further loss warnings or empty databases that its receipt does not list.
     may_be_incomplete: bool,
-    /// The dumps and databases that have data, by their paths without dates.
-    filled_databases: BTreeSet<Vec<u8>>,
-    /// Whether further dumps or databases may have data, which the receipt does not list.
-    may_have_unlisted_databases: bool,
-    /// The members that have no data, by their paths without dates. Most of them cause no warning, because many
-    /// applications have an empty database or a dump of their schema.
-    empty_members: BTreeMap<Vec<u8>, Affected>,
+    databases: DatabaseStates,
 }
 
 impl LossEvidence {
@@ -54,19 +51,16 @@ impl LossEvidence {
         let new_warning = self.warnings.iter().find(|(place, _)| self.has_more_at(place, earlier));
         if let Some((place, affected)) = new_warning {
             return Some(match affected.last_member.as_str() {
-                "" => format!("new warning {}", place.code),
-                member => format!("new warning {} for {member}", place.code),
+                "" => place.code.to_owned(),
+                member => format!("{} for {member}", place.code),
             });
         }
-        if let Some(member) = self.emptied_databases(earlier).next() {
-            return Some(format!("{member} is now empty"));
+        if let Some(loss) = self.databases.loss_since(&earlier.databases) {
+            return Some(loss);
         }
-        if earlier.may_have_unlisted_databases
-            && let Some((_, member)) = self.new_empty_members(earlier).next()
-        {
-            return Some(format!("{member} is empty, and may have had data before"));
-        }
-        self.may_be_incomplete.then(|| "too many signs of missing or damaged data to compare them".to_owned())
+        let too_many = "too many members are empty or damaged to compare them; if that is harmless, exclude them with \
+            --skip-content";
+        self.may_be_incomplete.then(|| too_many.to_owned())
     }
 
     /// Whether `finding`, which belongs to this backup, is a loss warning about more files than `earlier` had lost.
@@ -75,47 +69,25 @@ impl LossEvidence {
         Place::of(finding).is_some_and(|place| self.has_more_at(&place, earlier))
     }
 
-    /// Returns the escaped paths of the dumps and databases that are empty in this backup, but had data in `earlier`.
-    pub fn emptied_databases<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a str> {
-        let had_data = |path: &[u8]| earlier.filled_databases.contains(path);
-        self.new_empty_members(earlier).filter(move |(path, _)| had_data(path)).map(|(_, member)| member)
-    }
-
-    /// Returns the members that are empty, but were not in `earlier`. Each has its path without a date, and its escaped
-    /// path.
-    fn new_empty_members<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = (&'a [u8], &'a str)> {
-        self.empty_members.iter().filter_map(|(path, empty)| {
-            let empty_before = earlier.empty_members.get(path).map_or(0, |empty| empty.files);
-            (empty.files > empty_before).then_some((path.as_slice(), empty.last_member.as_str()))
-        })
+    /// Returns the escaped path of a dump or database that is empty in this backup, but had data in `earlier`.
+    #[must_use]
+    pub fn emptied_database<'a>(&'a self, earlier: &'a Self) -> Option<&'a str> {
+        self.databases.emptied_member(&earlier.databases)
     }
 
     fn has_more_at(&self, place: &Place, earlier: &Self) -> bool {
-        let count = |evidence: &Self| evidence.warnings.get(place).map_or(0, |affected| affected.files);
+        let count = |evidence: &Self| evidence.warnings.get(place).map_or(0, |affected| affected.count(place.code));
         count(self) > count(earlier)
     }
 
     fn add_finding(&mut self, finding: &Finding) {
+        let path = member_path(finding);
+        if is_about_emptiness(&finding.code) && finding.entry.is_some() {
+            self.databases.add_empty_member(&path);
+        }
         if let Some(place) = Place::of(finding) {
-            self.warnings.entry(place).or_default().add(&member_path(finding), affected_files(finding));
-        } else if is_note_about_empty_member(finding) {
-            self.add_empty_member(&member_path(finding));
+            self.warnings.entry(place).or_default().add(path, affected_files(finding));
         }
-    }
-
-    fn add_database(&mut self, database: &Database, listed: &[Database]) {
-        let path = database.member.as_bytes();
-        if database.is_empty {
-            self.add_empty_member(path);
-            self.may_be_incomplete |= database.is_at_limit(listed);
-        } else {
-            self.filled_databases.insert(without_date(path));
-            self.may_have_unlisted_databases |= database.is_at_limit(listed);
-        }
-    }
-
-    fn add_empty_member(&mut self, path: &[u8]) {
-        self.empty_members.entry(without_date(path)).or_default().add(path, 1);
     }
 }
 
@@ -124,31 +96,39 @@ impl Receipt {
     pub fn loss_evidence(&self) -> LossEvidence {
         let mut evidence = LossEvidence { may_be_incomplete: self.is_report_omitted(), ..LossEvidence::default() };
         let Some(ArchiveRecord { findings, databases, .. }) = self.archive_report() else { return evidence };
+        evidence.databases = DatabaseStates::new(databases);
         for finding in findings {
             evidence.add_finding(finding);
         }
-        for database in databases {
-            evidence.add_database(database, databases);
-        }
 
         let has_omitted = findings.iter().any(|finding| notes_omitted_loss_warnings(finding, &evidence.warnings));
-        evidence.may_be_incomplete |= has_omitted || has_member_at_limit(findings);
+        evidence.may_be_incomplete |=
+            has_omitted || has_member_at_limit(findings) || evidence.databases.may_have_more_empty;
         evidence
     }
 }
 
-/// The files that have the same problem, and the same path apart from dates.
+/// The members that have the same problem, and the same path apart from dates.
 #[derive(Debug, Clone, Default)]
 struct Affected {
-    files: u64,
+    /// The number of affected files for each member. An inner archive or a checksum list can have several.
+    files_by_member: BTreeMap<Vec<u8>, u64>,
     /// The escaped path of the last member.
     last_member: String,
 }
 
 impl Affected {
-    fn add(&mut self, member: &[u8], files: u64) {
-        self.files = self.files.saturating_add(files);
-        self.last_member = escaped_short(member);
+    fn add(&mut self, member: Vec<u8>, files: u64) {
+        self.last_member = escaped_short(&member);
+        let count = self.files_by_member.entry(member).or_default();
+        *count = count.saturating_add(files);
+    }
+
+    /// Returns the extent of the problem with this `code`. A source that is always empty leaves another dated file
+    /// every day, so those files are not added up.
+    fn count(&self, code: &str) -> u64 {
+        let counts = self.files_by_member.values().copied();
+        if is_about_emptiness(code) { counts.max().unwrap_or(0) } else { counts.fold(0, u64::saturating_add) }
     }
 }
 
@@ -156,21 +136,21 @@ impl Affected {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     code: &'static str,
-    /// The path of the member without a date. It is empty for a warning about the archive itself.
-    member: Vec<u8>,
+    /// The path is empty for a warning about the archive itself.
+    member: UndatedPath,
 }
 
 impl Place {
     /// Returns `None` if `finding` is not a loss warning.
     fn of(finding: &Finding) -> Option<Self> {
-        Some(Self { code: loss_code(finding)?, member: without_date(&member_path(finding)) })
+        Some(Self { code: loss_code(finding)?, member: UndatedPath::of(&member_path(finding)) })
     }
 }
 
 /// Returns only the findings that [`Receipt::loss_evidence`] needs, without their explanations.
 pub(super) fn findings_about_loss(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| {
-        loss_code(finding).is_some() || is_note_about_empty_member(finding) || finding.code == code::LIMIT_FINDINGS.id
+        loss_code(finding).is_some() || is_about_emptiness(&finding.code) || finding.code == code::LIMIT_FINDINGS.id
     });
     findings.shrink_to_fit();
     for finding in &mut findings {
@@ -180,31 +160,24 @@ pub(super) fn findings_about_loss(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings
 }
 
-/// Returns the code of `finding` if it is a warning that can mean that data is missing or damaged.
+/// Returns the code of `finding` if it is a loss warning. The note about an empty inner archive counts as one, because
+/// a receipt does not say whether that archive had files before.
 fn loss_code(finding: &Finding) -> Option<&'static str> {
+    if finding.code == code::CONTENT_EMPTY_ARCHIVE.id {
+        return Some(code::CONTENT_EMPTY_ARCHIVE.id);
+    }
     let code = finding.warning_code()?;
-    (suggests_data_loss(code) || EMPTINESS_WARNINGS.contains(&code)).then_some(code.id)
+    (suggests_data_loss(code) || is_about_emptiness(code.id)).then_some(code.id)
 }
 
-fn is_note_about_empty_member(finding: &Finding) -> bool {
-    finding.severity == Severity::Info && EMPTINESS_WARNINGS.iter().any(|code| code.id == finding.code)
+fn is_about_emptiness(code_id: &str) -> bool {
+    EMPTINESS_FINDINGS.iter().any(|code| code.id == code_id)
 }
 
-/// Returns the path of the member that `finding` is about, in the form of [`Database::member`].
+/// Returns the path of the member that `finding` is about, in the form of [`super::Database::member`].
 fn member_path(finding: &Finding) -> Vec<u8> {
     let path = finding.entry.clone().and_then(|path| path.into_bytes().ok()).unwrap_or_default();
     normalized(&path).into_owned()
-}
-
-/// Removes the digits from a path that seems to contain a date, so that `shop-2030-01-04.sql` is the same member as
-/// `shop-2030-01-05.sql`. Paths with shorter numbers, such as `db1.sql`, are not changed.
-fn without_date(path: &[u8]) -> Vec<u8> {
-    const YEAR_DIGITS: usize = 4;
-    let has_year = path.windows(YEAR_DIGITS).any(|window| window.iter().all(u8::is_ascii_digit));
-    if !has_year {
-        return path.to_vec();
-    }
-    path.iter().copied().filter(|byte| !byte.is_ascii_digit()).collect()
 }
 
 /// Returns the number of files that a warning is about. One warning covers all absent files of a checksum list, and

@@ -8,6 +8,7 @@ mod archive;
 mod archive_origin;
 mod blobs;
 mod database;
+mod database_states;
 mod extraction;
 mod lineage;
 mod listing;
@@ -18,6 +19,7 @@ mod receipt_writing;
 mod rehearsal;
 mod repair;
 mod series;
+mod undated_path;
 
 use std::borrow::Cow;
 

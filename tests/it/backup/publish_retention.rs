@@ -310,15 +310,19 @@ fn the_last_archive_before_a_database_became_empty_is_kept() {
         ("sql", "sqlite3 full.db .dump", "sqlite3 :memory: 'create table t(a)' .dump"),
         ("db", "cat full.db", ":"),
         ("tar.gz", "tar -cz full.db", "tar -cz -T /dev/null"),
+        ("tar.gz", "tar -cz full.db", "mkdir -p unmounted; tar -cz unmounted"),
+        ("tar", "tar -c full.db", "tar -c -T /dev/null"),
     ] {
-        for names in [["shop", "shop"], ["shop-2030-01-04", "shop-2030-01-05"]] {
+        for names in [["shop", "shop"], ["shop_2030-01-04_06h25m.Friday", "shop_2030-01-05_06h26m.Saturday"]] {
             let [before, after] = names.map(|name| format!("site/{name}.{suffix}"));
             let shell = Shell::new(&format!("{setup}; ({full}) > {before}; ({empty}) > site/unused.{suffix}"));
             shell.ok(&format!("{back_up}; cp -a site good; rm {before}; ({empty}) > {after}"));
 
             let member = after.trim_start_matches("site/");
             assert!(shell.ok(back_up).contains(member), "{after}: {empty}");
-            assert!(shell.ok(back_up).contains(member), "the warning about the kept archive names the member");
+            assert_eq!(shell.ok(back_up), "", "the warning is new only once");
+            let warning = shell.ok(&format!("{} | grep 'is kept'", back_up.replace("--quiet ", "")));
+            assert!(warning.contains(member), "{warning}");
             assert_eq!(count(&shell), "2", "{after}: {empty}");
             shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
 
@@ -326,6 +330,66 @@ fn the_last_archive_before_a_database_became_empty_is_kept() {
             shell.ok(&format!("({full}) > {after}; : > site/cache.db; sqlite3 site/new.db vacuum"));
             assert_eq!(shell.ok(back_up), "", "{after}: {empty}");
             assert_eq!(count(&shell), "1", "{after}: {empty}");
+        }
+    }
+}
+
+/// Such an archive is common, so the note does not even fail a strict check.
+#[test]
+fn an_inner_archive_without_data_gets_a_note() {
+    let shell = Shell::new("mkdir uploads; seq 9 > data");
+    let verify = "tar -cf outer.tar data inner.tar; veritar verify outer.tar --allow-unknown --fail-on warning -v";
+    assert!(shell.ok(&format!("tar -cf inner.tar uploads; {verify}")).contains("content/empty-archive"));
+    assert!(!shell.ok(&format!("tar -cf inner.tar uploads data; {verify}")).contains("content/empty-archive"));
+}
+
+/// After each mishap, nothing in the new archive is recognisable as an empty dump. tar and diff show that an archive
+/// with the data remains.
+#[test]
+fn the_last_archive_with_a_vanished_dump_is_kept() {
+    let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet 2>&1";
+    let setup =
+        "mkdir -m 700 b site; seq 30000 > site/data; sqlite3 full.db 'create table t(a); insert into t values(1)'";
+    let two_dumps = "sqlite3 full.db .dump | tee site/wiki.sql > site/shop.out";
+    for content in [two_dumps, "cp full.db site/shop.out"] {
+        for mishap in [": > site/shop.out", "echo > site/shop.out", "rm site/shop.out"] {
+            let shell = Shell::new(&format!("{setup}; {content}"));
+            let notice = shell.ok(&format!("{back_up}; cp -a site good; {mishap}; {back_up}"));
+            assert!(notice.contains("shop.out"), "{content}; {mishap}: {notice}");
+            shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
+        }
+    }
+}
+
+#[test]
+fn the_last_dump_with_rows_is_kept_if_it_is_the_whole_archive() {
+    let back_up = "veritar backup command --name site --suffix sql --to b --unencrypted --keep-last 1 -- \
+        sqlite3 shop.db .dump";
+    let shell = Shell::new(
+        "mkdir -m 700 b; sqlite3 shop.db 'create table customers(name, address, country); \
+         insert into customers values(1, 2, 3)'",
+    );
+    shell.ok(&format!("{back_up}; sqlite3 shop.db 'delete from customers'; {back_up}; {back_up}"));
+    let rows = shell.ok("sqlite3 old.db < $(ls -tr b/*.sql | sed -n 1p); sqlite3 old.db 'select * from customers'");
+    assert_eq!(rows.trim(), "1|2|3");
+}
+
+/// `date` names the files of a healthy site in which one dump is always empty. The site either replaces its files every
+/// day, or collects them.
+#[test]
+fn dated_names_do_not_stop_deletion() {
+    let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet";
+    let setup = "mkdir -m 700 b site; sqlite3 :memory: 'create table t(a); insert into t values(1)' .dump > full.sql";
+    for format in ["-%F", "%Y%m%d", "-%y%m%d", "_%F_%Hh%Mm.%A", "-%a", "-%d%b%Y", "-%b-%d-%Y", "-%s", "-%FT%H%M%S"] {
+        for clean_up in ["rm -f site/*", ":"] {
+            let shell = Shell::new(setup);
+            for day in ["2030-12-30 23:59", "2030-12-31 00:01", "2031-01-01 12:00"] {
+                shell.ok(&format!(
+                    "{clean_up}; day=$(LC_ALL=C date -d '{day}' +{format})
+                     cp full.sql site/shop$day.sql; : > site/test$day.sql; {back_up}"
+                ));
+            }
+            assert_eq!(shell.ok("ls b/*.tar | wc -l").trim(), "1", "{format} {clean_up}");
         }
     }
 }

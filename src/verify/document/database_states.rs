@@ -1,0 +1,115 @@
+//! Compares two backups by which of their dumps and databases have data.
+//!
+//! An empty database causes no warning, because many applications have one. It only suggests a loss if an earlier
+//! backup had data in its place.
+
+use std::collections::BTreeMap;
+
+use veritar_core::escaped_short;
+
+use super::undated_path::UndatedPath;
+use super::{Database, DatabaseKind};
+
+/// The dumps and databases of one backup.
+#[derive(Debug, Clone, Default)]
+pub(super) struct DatabaseStates {
+    /// The dumps that have data.
+    dumps: MembersByPath,
+    /// The SQLite databases that have data. They are counted separately, because applications often delete such files.
+    live_files: MembersByPath,
+    /// The members that have no data, although their name or their format is that of a backup or a database.
+    empty: MembersByPath,
+    /// Whether the receipt may have left out dumps or databases that have data.
+    may_have_more_with_data: bool,
+    /// Whether the receipt may have left out empty dumps or databases.
+    pub(super) may_have_more_empty: bool,
+}
+
+impl DatabaseStates {
+    pub(super) fn new(listed: &[Database]) -> Self {
+        let mut states = Self::default();
+        for database in listed {
+            let (members, may_have_more) = match (database.is_empty, database.kind) {
+                (true, _) => (&mut states.empty, &mut states.may_have_more_empty),
+                (false, DatabaseKind::Sqlite) => (&mut states.live_files, &mut states.may_have_more_with_data),
+                (false, _) => (&mut states.dumps, &mut states.may_have_more_with_data),
+            };
+            members.add(database.member.as_bytes());
+            *may_have_more |= database.is_at_limit(listed);
+        }
+        states
+    }
+
+    /// Adds a member that is too empty to be recognised as a database, such as a file of 0 bytes.
+    pub(super) fn add_empty_member(&mut self, path: &[u8]) {
+        self.empty.add(path);
+    }
+
+    /// Describes data that `earlier` has, and that this backup may lack.
+    pub(super) fn loss_since(&self, earlier: &Self) -> Option<String> {
+        for (path, member) in self.new_empty_members(earlier) {
+            // If dated dumps accumulate, a new empty one has not replaced any data.
+            if self.count_with_data(path) < earlier.count_with_data(path) {
+                return Some(format!("{member} is now empty"));
+            }
+            let was_always_empty = earlier.empty.count(path) > 0 && earlier.count_with_data(path) == 0;
+            if earlier.may_have_more_with_data && !was_always_empty {
+                return Some(format!("{member} is empty, and may have had data before"));
+            }
+        }
+        self.vanished_member(earlier).map(|member| format!("{member} is missing, or is no longer a dump or database"))
+    }
+
+    /// Returns the escaped path of a member that is empty, although a member of that name had data in `earlier`.
+    pub(super) fn emptied_member<'a>(&'a self, earlier: &'a Self) -> Option<&'a str> {
+        self.new_empty_members(earlier).find(|(path, _)| earlier.count_with_data(path) > 0).map(|(_, member)| member)
+    }
+
+    /// Returns the undated and the escaped paths of the members that are empty, but were not in `earlier`.
+    fn new_empty_members<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = (&'a UndatedPath, &'a str)> {
+        let is_new = |(path, members): &(&UndatedPath, &Members)| members.count > earlier.empty.count(path);
+        self.empty.0.iter().filter(is_new).map(|(path, members)| (path, members.last.as_str()))
+    }
+
+    /// Returns the escaped path of a member of `earlier` that this backup lacks. Only the numbers of names are
+    /// compared, so that a renamed dump, or one with a random name, is not reported.
+    fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
+        let has_fewer_dumps = self.dumps.0.len() < earlier.dumps.0.len() && !self.may_have_more_with_data;
+        if has_fewer_dumps {
+            return earlier.dumps.first_absent_from(&self.dumps);
+        }
+        let has_no_data = self.live_files.0.is_empty() && self.dumps.0.is_empty();
+        earlier.live_files.first_absent_from(&self.live_files).filter(|_| has_no_data)
+    }
+
+    fn count_with_data(&self, path: &UndatedPath) -> usize {
+        self.dumps.count(path).saturating_add(self.live_files.count(path))
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+struct MembersByPath(BTreeMap<UndatedPath, Members>);
+
+/// The members that have the same undated path.
+#[derive(Debug, Clone, Default)]
+struct Members {
+    count: usize,
+    /// The escaped path of the last one.
+    last: String,
+}
+
+impl MembersByPath {
+    fn add(&mut self, path: &[u8]) {
+        let members = self.0.entry(UndatedPath::of(path)).or_default();
+        members.count = members.count.saturating_add(1);
+        members.last = escaped_short(path);
+    }
+
+    fn count(&self, path: &UndatedPath) -> usize {
+        self.0.get(path).map_or(0, |members| members.count)
+    }
+
+    fn first_absent_from(&self, other: &Self) -> Option<&str> {
+        self.0.iter().find(|(path, _)| other.count(path) == 0).map(|(_, members)| members.last.as_str())
+    }
+}
