@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::code::{self, Severity};
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_verify::document::ArchiveRecord;
 
@@ -74,11 +73,9 @@ impl<'a> File<'a> {
         Some(&self.record()?.receipt.as_ref()?.series)
     }
 
-    /// Whether GNU tar has marked the archive as one that omits unchanged files. For a full backup, the finding is a
-    /// note.
+    /// Whether GNU tar has marked the archive as one that omits unchanged files.
     fn is_marked_incremental(self) -> bool {
-        let mut findings = self.record().into_iter().flat_map(|record| &record.findings);
-        findings.any(|finding| finding.code == code::TAR_INCREMENTAL.id && finding.severity > Severity::Info)
+        self.record().is_some_and(ArchiveRecord::is_incremental)
     }
 }
 

@@ -273,13 +273,13 @@ fn run(
     }
 
     let has_passed = check_verdict_and_encryption(*format, result);
-    if has_passed && let Some(outcome) = &result.outcome {
-        if let Some(totals) = outcome.totals {
+    if has_passed {
+        // The warnings about the size and the deletions depend on the report, so it is added now.
+        result.finish_receipt(context);
+        if let Some(totals) = result.outcome.as_ref().and_then(|outcome| outcome.totals) {
             result.receipt.set_content_bytes(totals.payload_bytes);
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
-        // They depend on the report, which is therefore added now.
-        result.finish_receipt(context);
         for warning in pruner.predict_after(&assume_passed(&result.receipt, series)).all_warnings() {
             result.receipt.add_warning(warning);
         }

@@ -6,6 +6,9 @@
 //! sign of lost data. This module does no I/O. When it needs to know whether an archive is intact, it lists the
 //! archive in [`DeletionPlan::to_check`], and the caller checks it.
 //!
+//! An incremental archive is never a witness. If it is kept, so are all archives back to its *base*, which is the last
+//! full backup before it.
+//!
 //! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
 //! backups of the same thing. The *secret* of an archive is the passphrase or key that decrypts it. The user's
 //! *decisions* are made with `veritar series`, for example to accept a new host name or a new secret.
@@ -136,15 +139,20 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 
     // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
-    for (archive, mut reasons) in counted.into_iter().zip(by_policy).rev() {
+    let bases = bases(counted.iter().map(|archive| &archive.receipt));
+    for ((archive, base), mut reasons) in counted.into_iter().zip(bases).zip(by_policy).rev() {
         if archive.condition == ArchiveCondition::NotWritten {
             continue;
         }
         if archive.is_held {
             reasons.push(KeepReason::Held);
         }
+        // An incremental archive needs its predecessor, which in turn needs its own unless it is a full backup.
+        if reasons.is_empty() && survivors.last().is_some_and(|next| next.receipt.may_be_incremental()) {
+            reasons.push(KeepReason::NeededByIncremental);
+        }
         if reasons.is_empty() {
-            match conditions.find_witness(&archive.receipt, &survivors) {
+            match conditions.find_witness(&archive.receipt, base, &survivors) {
                 WitnessSearch::Found(witness) => {
                     plan.deletions.push(Deletion { receipt: &archive.receipt, witness });
                     continue;
@@ -166,6 +174,20 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 
     add_suspect_and_obsolete(&mut plan, archives);
     plan
+}
+
+/// Returns the base of each of `receipts`, which are listed from oldest to newest. A full backup is its own base, and
+/// so is an incremental one that has no full backup before it.
+pub(super) fn bases<'i>(receipts: impl Iterator<Item = &'i Receipt>) -> Vec<&'i Receipt> {
+    let mut last_full = None;
+    let mut bases = Vec::new();
+    for receipt in receipts {
+        if !receipt.is_incremental() {
+            last_full = Some(receipt);
+        }
+        bases.push(last_full.unwrap_or(receipt));
+    }
+    bases
 }
 
 /// Adds the archives whose files are suspect or missing to `plan`. Its list of kept archives must be complete.
@@ -228,12 +250,13 @@ impl<'a> WitnessConditions<'a> {
     }
 
     /// Looks for a witness for `old` among `survivors`, which are the newer archives that are kept, newest first.
-    fn find_witness<'i>(&self, old: &Receipt, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
+    /// `base` is the full backup that `old` belongs to. Only that shows which data a witness must have.
+    fn find_witness<'i>(&self, old: &Receipt, base: &Receipt, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
         let mut candidates = survivors.to_vec();
 
         // All survivors are newer than `old` by their sequence numbers. A witness must also be newer by its time,
-        // because otherwise the order is in doubt.
-        candidates.retain(|newer| newer.receipt.created >= old.created);
+        // because otherwise the order is in doubt. It must be a full backup, too.
+        candidates.retain(|newer| newer.receipt.created >= old.created && !newer.receipt.may_be_incremental());
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::NoIntactSuccessor);
         }
@@ -248,13 +271,13 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::Secret);
         }
 
-        candidates.retain(|newer| !is_much_smaller(&newer.receipt, old));
+        candidates.retain(|newer| !is_much_smaller(&newer.receipt, old) && !is_much_smaller(&newer.receipt, base));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::Larger);
         }
 
         // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
-        let old_losses = old.loss_evidence();
+        let old_losses = base.loss_evidence();
         candidates.retain(|newer| newer.receipt.loss_evidence().further_loss(&old_losses).is_none());
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {

@@ -55,6 +55,8 @@ pub enum KeepReason {
     Yearly,
     /// [`Retention::within_days`] keeps the archive.
     Within,
+    /// The archive has expired, but an incremental archive that is kept cannot be restored without it.
+    NeededByIncremental,
     /// The archive has expired, but holds more than twice as much data as any newer archive that could replace it.
     Larger,
     /// The archive has expired, but every newer archive that could replace it has a new warning about lost data.
@@ -80,6 +82,7 @@ impl KeepReason {
             Self::Monthly => "--keep-monthly",
             Self::Yearly => "--keep-yearly",
             Self::Within => "--keep-within",
+            Self::NeededByIncremental => "needed by an incremental backup",
             Self::Larger => "larger",
             Self::PossibleLoss => "newer archives may have lost data",
             Self::Secret => "earlier secret",

@@ -15,7 +15,7 @@ use std::sync::atomic::AtomicBool;
 use veritar_core::escaped_path;
 use veritar_verify::document::{Receipt, SeriesId};
 
-use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};
+use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, bases, plan_deletions};
 use super::files::Files;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
@@ -272,10 +272,12 @@ impl Pruner {
     }
 }
 
-/// Explains why the newer archives do not replace the archive of `receipt`, with the newest one as the example.
+/// Explains why the newer archives do not replace the archive of `receipt`. The newest full backup is the example.
 fn describe_possible_loss(receipt: &Receipt, plan: &DeletionPlan<'_>) -> String {
-    let newest = plan.kept.last().map(|(newest, _)| newest.loss_evidence());
-    match newest.and_then(|newest| newest.further_loss(&receipt.loss_evidence())) {
+    let kept = || plan.kept.iter().map(|(kept, _)| *kept);
+    let bases = bases(kept());
+    let base = kept().zip(&bases).find(|(kept, _)| kept.archive == receipt.archive).map_or(receipt, |(_, base)| base);
+    match bases.last().and_then(|newest| newest.loss_evidence().further_loss(&base.loss_evidence())) {
         Some(loss) => format!("the newer archives may have lost data ({loss})"),
         None => "the newer archives may have lost data".to_owned(),
     }

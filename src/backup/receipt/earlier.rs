@@ -24,8 +24,8 @@ impl EarlierWarnings {
     }
 
     /// Returns the warnings in `receipt` that the earlier backup did not have. These are the run's own warnings, the
-    /// first new finding with each code, and the first database that has become empty. A finding is new if its code is
-    /// new, or if it reports a further loss.
+    /// first new finding with each code, and the first database that has become empty or has vanished. A finding is new
+    /// if its code is new, or if it reports a further loss.
     pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
         let own_warnings = receipt.warnings.iter().filter(|warning| !self.warnings.contains(*warning));
         let mut new: Vec<String> = own_warnings.cloned().collect();
@@ -41,6 +41,11 @@ impl EarlierWarnings {
 
         if let Some(member) = losses.emptied_database(&self.losses) {
             new.push(format!("{member} is empty, although it had data in the previous backup"));
+        } else if !receipt.is_incremental()
+            && receipt.has_passed()
+            && let Some(member) = losses.vanished_database(&self.losses)
+        {
+            new.push(format!("{member} had data in the previous backup, but is now missing or has another format"));
         }
         new
     }

@@ -73,7 +73,7 @@ impl DatabaseStates {
 
     /// Returns the escaped path of a member of `earlier` that this backup lacks. Only the numbers of names are
     /// compared, so that a renamed dump, or one with a random name, is not reported.
-    fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
+    pub(super) fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
         let has_fewer_dumps = self.dumps.0.len() < earlier.dumps.0.len() && !self.may_have_more_with_data;
         if has_fewer_dumps {
             return earlier.dumps.first_absent_from(&self.dumps);

@@ -9,6 +9,7 @@ use veritar_core::{escaped_short, normalized};
 use veritar_probe::MAX_FAULTS_PER_CODE;
 
 use super::database_states::DatabaseStates;
+use super::incremental::marks_incremental_backup;
 use super::undated_path::UndatedPath;
 use super::{ArchiveRecord, Finding, Receipt};
 
@@ -73,6 +74,12 @@ impl LossEvidence {
     #[must_use]
     pub fn emptied_database<'a>(&'a self, earlier: &'a Self) -> Option<&'a str> {
         self.databases.emptied_member(&earlier.databases)
+    }
+
+    /// Returns the escaped path of a dump or database that had data in `earlier`, and that this backup lacks.
+    #[must_use]
+    pub fn vanished_database<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
+        self.databases.vanished_member(&earlier.databases)
     }
 
     fn has_more_at(&self, place: &Place, earlier: &Self) -> bool {
@@ -147,10 +154,14 @@ impl Place {
     }
 }
 
-/// Returns only the findings that [`Receipt::loss_evidence`] needs, without their explanations.
-pub(super) fn findings_about_loss(mut findings: Vec<Finding>) -> Vec<Finding> {
+/// Returns only the findings that [`Receipt::loss_evidence`] and [`Receipt::is_incremental`] need, without their
+/// explanations.
+pub(super) fn findings_for_retention(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| {
-        loss_code(finding).is_some() || is_about_emptiness(&finding.code) || finding.code == code::LIMIT_FINDINGS.id
+        loss_code(finding).is_some()
+            || is_about_emptiness(&finding.code)
+            || finding.code == code::LIMIT_FINDINGS.id
+            || marks_incremental_backup(finding)
     });
     findings.shrink_to_fit();
     for finding in &mut findings {

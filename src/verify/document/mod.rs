@@ -10,6 +10,7 @@ mod blobs;
 mod database;
 mod database_states;
 mod extraction;
+mod incremental;
 mod lineage;
 mod listing;
 mod loss;

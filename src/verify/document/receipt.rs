@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
-use super::loss::findings_about_loss;
+use super::loss::findings_for_retention;
 use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
@@ -260,10 +260,11 @@ impl Receipt {
         self.ran = Vec::new();
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
-                let findings = findings_about_loss(std::mem::take(&mut archive.findings));
+                let findings = findings_for_retention(std::mem::take(&mut archive.findings));
                 let databases = std::mem::take(&mut archive.databases);
+                let relaxed = std::mem::take(&mut archive.relaxed);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
-                *archive = ArchiveRecord { bytes, accounts, findings, databases, ..ArchiveRecord::default() };
+                *archive = ArchiveRecord { bytes, accounts, findings, databases, relaxed, ..ArchiveRecord::default() };
             }
         }
         self

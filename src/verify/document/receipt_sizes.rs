@@ -32,16 +32,16 @@ impl Receipt {
             if !earlier.earlier_content_bytes.is_empty() {
                 sizes.clone_from(&earlier.earlier_content_bytes);
             }
-            sizes.extend(earlier.content_size());
+            sizes.extend(earlier.content_size().filter(|_| !earlier.is_incremental()));
         }
         sizes.drain(..sizes.len().saturating_sub(MAX_COMPARED));
         self.earlier_content_bytes = sizes;
     }
 
-    /// Whether the size of this product's backups reflects how much data they hold. That is not true for Docker Swarm,
-    /// whose log shrinks whenever the engine replaces it with a snapshot.
+    /// Whether the size of this backup reflects how much data its source holds. That is not true for an incremental
+    /// backup, or for Docker Swarm, whose log shrinks whenever the engine replaces it with a snapshot.
     pub fn has_steady_size(&self) -> bool {
-        self.product != "swarm"
+        self.product != "swarm" && !self.is_incremental()
     }
 
     /// Returns the median size of the earlier backups, if this backup is less than half that size.

@@ -394,6 +394,44 @@ fn dated_names_do_not_stop_deletion() {
     }
 }
 
+/// A new chain starts every fourth night. After each night, GNU tar restores the remaining archives in their order, and
+/// diff compares each state with a copy of the source from that night.
+#[test]
+fn every_kept_incremental_backup_can_be_restored() {
+    const CHAIN_LENGTH: usize = 4;
+    // The new directories come first, and cause more notes than a report lists.
+    let change = "mkdir -p site/a$night/{1..150}; head -c 99999 /dev/urandom > site/z/file$night";
+    let restore = "rm -rf restored; mkdir restored
+        for archive in $(ls -tr b/site* | grep -v json); do
+            tar -x --incremental -C restored -f $archive; diff -r restored/site copy$(cat restored/site/night)
+        done";
+
+    for (keep_last, options) in [(1, ""), (2, ""), (3, "--severity tar/incremental=info")] {
+        let shell = Shell::new(
+            "mkdir -m 700 b site site/z; : > site/z/unused.sql
+             sqlite3 :memory: 'create table t(a); insert into t values(1)' .dump > site/z/shop.sql",
+        );
+        let back_up = format!(
+            "veritar backup command --name site --to b --unencrypted --keep-last {keep_last} {options} -- \
+             tar --listed-incremental snapshot -c site 2>&1"
+        );
+        for night in 0..2 * CHAIN_LENGTH + 1 {
+            let start_chain = if night % CHAIN_LENGTH == 0 { "rm -f snapshot" } else { ":" };
+            let output = shell.ok(&format!(
+                "night={night}; {change}; echo $night > site/night; cp -a site copy$night; sleep 0.05
+                 {start_chain}; {back_up}"
+            ));
+            assert!(!output.contains("is kept") && !output.contains("shrank"), "night {night}: {output}");
+            shell.ok(restore);
+
+            let oldest_wanted = (night + 1).saturating_sub(keep_last);
+            let oldest_needed = oldest_wanted - oldest_wanted % CHAIN_LENGTH;
+            let count = shell.ok("ls b/site* | grep -vc json");
+            assert_eq!(count.trim(), (night + 1 - oldest_needed).to_string(), "night {night}, keep {keep_last}");
+        }
+    }
+}
+
 /// A receipt lists only the first databases. The one that loses its data comes after those.
 #[test]
 fn the_last_archive_before_an_unlisted_database_became_empty_is_kept() {
