@@ -30,6 +30,7 @@ mod lock;
 mod mount;
 mod names;
 mod keep;
+mod chains;
 mod deletion_plan;
 mod retention;
 mod recheck;

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
 
+use super::chains::{Chain, chains};
 use super::keep::{KeepReason, Retention, keep_in_both_orders};
 
 /// The state of an archive file, as far as this run has checked it.
@@ -139,8 +140,8 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 
     // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
-    let bases = bases(counted.iter().map(|archive| &archive.receipt));
-    for ((archive, base), mut reasons) in counted.into_iter().zip(bases).zip(by_policy).rev() {
+    let chains = chains(counted.iter().map(|archive| &archive.receipt));
+    for ((archive, chain), mut reasons) in counted.into_iter().zip(chains).zip(by_policy).rev() {
         if archive.condition == ArchiveCondition::NotWritten {
             continue;
         }
@@ -152,7 +153,7 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
             reasons.push(KeepReason::NeededByIncremental);
         }
         if reasons.is_empty() {
-            match conditions.find_witness(&archive.receipt, base, &survivors) {
+            match conditions.find_witness(&archive.receipt, &chain, &survivors) {
                 WitnessSearch::Found(witness) => {
                     plan.deletions.push(Deletion { receipt: &archive.receipt, witness });
                     continue;
@@ -174,20 +175,6 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 
     add_suspect_and_obsolete(&mut plan, archives);
     plan
-}
-
-/// Returns the base of each of `receipts`, which are listed from oldest to newest. A full backup is its own base, and
-/// so is an incremental one that has no full backup before it.
-pub(super) fn bases<'i>(receipts: impl Iterator<Item = &'i Receipt>) -> Vec<&'i Receipt> {
-    let mut last_full = None;
-    let mut bases = Vec::new();
-    for receipt in receipts {
-        if !receipt.is_incremental() {
-            last_full = Some(receipt);
-        }
-        bases.push(last_full.unwrap_or(receipt));
-    }
-    bases
 }
 
 /// Adds the archives whose files are suspect or missing to `plan`. Its list of kept archives must be complete.
@@ -250,8 +237,8 @@ impl<'a> WitnessConditions<'a> {
     }
 
     /// Looks for a witness for `old` among `survivors`, which are the newer archives that are kept, newest first.
-    /// `base` is the full backup that `old` belongs to. Only that shows which data a witness must have.
-    fn find_witness<'i>(&self, old: &Receipt, base: &Receipt, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
+    /// `chain` is the chain that `old` belongs to, which shows which data a witness must have.
+    fn find_witness<'i>(&self, old: &Receipt, chain: &Chain<'_>, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
         let mut candidates = survivors.to_vec();
 
         // All survivors are newer than `old` by their sequence numbers. A witness must also be newer by its time,
@@ -271,14 +258,14 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::Secret);
         }
 
-        candidates.retain(|newer| !is_much_smaller(&newer.receipt, old) && !is_much_smaller(&newer.receipt, base));
+        candidates
+            .retain(|newer| !is_much_smaller(&newer.receipt, old) && !is_much_smaller(&newer.receipt, chain.base));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::Larger);
         }
 
         // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
-        let old_losses = base.loss_evidence();
-        candidates.retain(|newer| newer.receipt.loss_evidence().further_loss(&old_losses).is_none());
+        candidates.retain(|newer| newer.receipt.loss_evidence().further_loss(&chain.losses).is_none());
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),

@@ -15,7 +15,8 @@ use std::sync::atomic::AtomicBool;
 use veritar_core::escaped_path;
 use veritar_verify::document::{Receipt, SeriesId};
 
-use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, bases, plan_deletions};
+use super::chains::chains;
+use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};
 use super::files::Files;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
@@ -275,9 +276,9 @@ impl Pruner {
 /// Explains why the newer archives do not replace the archive of `receipt`. The newest full backup is the example.
 fn describe_possible_loss(receipt: &Receipt, plan: &DeletionPlan<'_>) -> String {
     let kept = || plan.kept.iter().map(|(kept, _)| *kept);
-    let bases = bases(kept());
-    let base = kept().zip(&bases).find(|(kept, _)| kept.archive == receipt.archive).map_or(receipt, |(_, base)| base);
-    match bases.last().and_then(|newest| newest.loss_evidence().further_loss(&base.loss_evidence())) {
+    let chains = chains(kept());
+    let own = kept().position(|kept| kept.archive == receipt.archive).and_then(|position| chains.get(position));
+    match chains.last().zip(own).and_then(|(newest, own)| newest.base.loss_evidence().further_loss(&own.losses)) {
         Some(loss) => format!("the newer archives may have lost data ({loss})"),
         None => "the newer archives may have lost data".to_owned(),
     }

@@ -40,6 +40,13 @@ impl DatabaseStates {
         states
     }
 
+    /// Adds the dumps and databases that have data in an incremental backup.
+    pub(super) fn add_data_of(&mut self, increment: Self) {
+        self.dumps.merge(increment.dumps);
+        self.live_files.merge(increment.live_files);
+        self.may_have_more_with_data |= increment.may_have_more_with_data;
+    }
+
     /// Adds a member that is too empty to be recognised as a database, such as a file of 0 bytes.
     pub(super) fn add_empty_member(&mut self, path: &[u8]) {
         self.empty.add(path);
@@ -103,6 +110,15 @@ impl MembersByPath {
         let members = self.0.entry(UndatedPath::of(path)).or_default();
         members.count = members.count.saturating_add(1);
         members.last = escaped_short(path);
+    }
+
+    /// Keeps the larger number of members for each path, because a later member may have replaced an earlier one.
+    fn merge(&mut self, later: Self) {
+        for (path, members) in later.0 {
+            if members.count >= self.count(&path) {
+                self.0.insert(path, members);
+            }
+        }
     }
 
     fn count(&self, path: &UndatedPath) -> usize {

@@ -11,7 +11,7 @@ use veritar_probe::MAX_FAULTS_PER_CODE;
 use super::database_states::DatabaseStates;
 use super::incremental::marks_incremental_backup;
 use super::undated_path::UndatedPath;
-use super::{ArchiveRecord, Finding, Receipt};
+use super::{Finding, Receipt};
 
 /// The warnings that mean that data may have been lost, although there is also a harmless explanation.
 const LOSS_WARNINGS: [&Code; 5] = [
@@ -101,16 +101,39 @@ impl LossEvidence {
 impl Receipt {
     /// Collects the signs that the archive has lost data.
     pub fn loss_evidence(&self) -> LossEvidence {
-        let mut evidence = LossEvidence { may_be_incomplete: self.is_report_omitted(), ..LossEvidence::default() };
-        let Some(ArchiveRecord { findings, databases, .. }) = self.archive_report() else { return evidence };
-        evidence.databases = DatabaseStates::new(databases);
-        for finding in findings {
+        self.loss_evidence_with(&[])
+    }
+
+    /// Like [`Self::loss_evidence`], for this full backup together with the incremental backups that follow it. A dump
+    /// counts as having data if any archive of the chain has it with data, because a restore can stop at that archive.
+    pub fn loss_evidence_with(&self, increments: &[&Self]) -> LossEvidence {
+        let mut findings: Vec<&Finding> = self.archive_report().iter().flat_map(|full| &full.findings).collect();
+        let mut databases = self.archive_report().map(|full| full.databases.clone()).unwrap_or_default();
+        let reports = || increments.iter().filter_map(|increment| increment.archive_report());
+        for increment in reports() {
+            for rewritten in increment.databases.iter().filter(|database| !database.is_empty) {
+                let is_about_it = |finding: &Finding| member_path(finding) == rewritten.member.as_bytes();
+                let has_remained = |finding: &Finding| {
+                    increment.findings.iter().any(|later| later.code == finding.code && is_about_it(later))
+                };
+                findings.retain(|finding| !is_about_it(finding) || has_remained(finding));
+                databases.retain(|database| !database.is_empty || database.member != rewritten.member);
+            }
+        }
+
+        let mut evidence = LossEvidence { databases: DatabaseStates::new(&databases), ..LossEvidence::default() };
+        for increment in reports() {
+            evidence.databases.add_data_of(DatabaseStates::new(&increment.databases));
+        }
+        for finding in &findings {
             evidence.add_finding(finding);
         }
 
         let has_omitted = findings.iter().any(|finding| notes_omitted_loss_warnings(finding, &evidence.warnings));
-        evidence.may_be_incomplete |=
-            has_omitted || has_member_at_limit(findings) || evidence.databases.may_have_more_empty;
+        evidence.may_be_incomplete = self.is_report_omitted()
+            || has_omitted
+            || has_member_at_limit(&findings)
+            || evidence.databases.may_have_more_empty;
         evidence
     }
 }
@@ -215,7 +238,7 @@ fn notes_omitted_loss_warnings(finding: &Finding, listed: &BTreeMap<Place, Affec
 }
 
 /// Whether a member, such as an inner archive, has so many loss warnings of one code that further ones were dropped.
-fn has_member_at_limit(findings: &[Finding]) -> bool {
+fn has_member_at_limit(findings: &[&Finding]) -> bool {
     let mut counts = BTreeMap::<(&str, Vec<u8>), usize>::new();
     for finding in findings.iter().filter(|finding| finding.entry.is_some()) {
         let Some(code) = loss_code(finding) else { continue };

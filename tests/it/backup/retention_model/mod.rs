@@ -21,7 +21,7 @@ fn play(seed: u64, blindness: Blindness) -> Result<usize, String> {
     let mut site = Site::new(random.policy(), blindness);
     let mut events = Vec::new();
     for _ in 0..EVENTS_PER_HISTORY {
-        let event = random.event();
+        let event = if seed.is_multiple_of(2) { random.event() } else { random.event_with_chains() };
         events.push(event);
         site.play(event).map_err(|violation| format!("seed {seed}: {violation}\n{:?}\n{events:?}", site.policy))?;
     }
@@ -34,7 +34,7 @@ fn first_seed() -> u64 {
 
 #[test]
 fn no_archive_is_deleted_without_an_intact_survivor() {
-    let (first, count) = (first_seed(), by_tier(600, 100_000));
+    let (first, count) = (first_seed(), by_tier(1200, 100_000));
     let mut deletions = 0;
     for seed in first..first + count {
         deletions += play(seed, Blindness::None).unwrap_or_else(|violation| panic!("{violation}"));
@@ -71,8 +71,8 @@ fn a_backup_by_a_joined_machine_does_not_let_a_clone_replace_its_original() {
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
-    use Blindness::{Damage, Members, Origin, Secret, Size, Warnings};
-    for blindness in [Damage, Origin, Secret, Size, Warnings, Members] {
+    use Blindness::{Damage, DumpsInIncrements, Increments, Members, Origin, Secret, Size, Warnings};
+    for blindness in [Damage, Origin, Secret, Size, Warnings, Members, Increments, DumpsInIncrements] {
         assert!((0..10_000).any(|seed| play(seed, blindness).is_err()), "{blindness:?}");
     }
 }

@@ -5,15 +5,20 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use veritar_backup::Retention;
 
-use super::world::{Archive, HOUR, World};
+use super::world::{Archive, Dump, HOUR, World};
 
 /// Checks the deletion of `deleted`. `world` has only the archives that are left.
 pub fn check_deletion(deleted: &Archive, world: &World) -> Result<(), String> {
     if deleted.is_held {
         return Err(format!("{deleted:?} was deleted despite its hold"));
     }
+    let is_intact = |archive: &Archive| !archive.is_rotten && !archive.is_moved;
+    if world.archives.iter().any(|other| is_intact(other) && other.predecessor.as_ref() == Some(&deleted.name)) {
+        return Err(format!("{deleted:?} was deleted although an incremental archive needs it"));
+    }
     let is_survivor = |other: &Archive| {
-        let is_usable = !other.is_rotten && !other.is_moved;
+        let has_dump = deleted.dump != Dump::WithRows || other.dump == Dump::WithRows;
+        let is_usable = is_intact(other) && other.predecessor.is_none() && has_dump;
         let has_secret =
             other.passphrase == deleted.passphrase || deleted.accepted_passphrases.contains(&other.passphrase);
         let has_data = other.data_bytes * 2 >= deleted.data_bytes && other.bad_files.is_subset(&deleted.bad_files);

@@ -13,7 +13,7 @@ use veritar_backup::{
 use veritar_verify::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
 
 use super::oracle::check_deletion;
-use super::world::{Archive, Event, HOUR, Host, World};
+use super::world::{Archive, Dump, Event, HOUR, Host, World};
 
 /// A fact that is hidden from the planner, to show that the oracle needs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,6 +26,10 @@ pub enum Blindness {
     Warnings,
     /// The warnings do not say which member they are about.
     Members,
+    /// The receipts do not say that an archive is incremental.
+    Increments,
+    /// The receipts of incremental archives list no dumps.
+    DumpsInIncrements,
 }
 
 pub struct Site {
@@ -50,6 +54,18 @@ impl Site {
                 let (receipt, archive) = self.start_backup(host, hours);
                 return self.publish(receipt, archive);
             }
+            Event::IncrementalBackup => {
+                let last_backup = world.host(0).last_backup.clone().filter(|_| world.hosts.len() == 1);
+                let (receipt, mut archive) = self.start_backup(0, 24);
+                if let Some((name, dump)) = last_backup {
+                    archive.predecessor = Some(name);
+                    if archive.dump == dump {
+                        archive.dump = Dump::Absent;
+                    }
+                }
+                return self.publish(receipt, archive);
+            }
+            Event::WriteDump(dump) => world.host(0).dump = dump,
             Event::BackupOnFullDisk { host, succeeds } => {
                 let (receipt, archive) = self.start_backup(host, 24);
                 self.make_room(&receipt)?;
@@ -102,14 +118,6 @@ impl Site {
         receipt.archive = self.world.new_name("archive");
         receipt.verdict = Overall::Pass;
         receipt.content_bytes = Some(if self.blindness == Blindness::Size { 1 } else { host.data_bytes });
-        if !host.bad_files.is_empty() && self.blindness != Blindness::Warnings {
-            let warnings = host.bad_files.iter().map(|file| {
-                let entry = if self.blindness == Blindness::Members { "file" } else { file };
-                json!({ "code": "checksum/differs", "severity": "warning", "message": "differs", "entry": entry })
-            });
-            let findings = serde_json::from_value(warnings.collect()).unwrap();
-            receipt.report = Some(Report::new(Overall::Pass, vec![ArchiveRecord { findings, ..Default::default() }]));
-        }
         let boot = Some(Boot { id: format!("boot{index}"), started: time(host.booted) });
         let mut machine =
             Some(Machine { id: host.machine_id.to_string(), host: host.name.clone(), boot, ..Machine::default() });
@@ -132,6 +140,8 @@ impl Site {
             passphrase: host.passphrase,
             data_bytes: host.data_bytes,
             bad_files: host.bad_files,
+            dump: host.dump,
+            predecessor: None,
             time: self.world.now,
             is_rotten: false,
             is_moved: false,
@@ -153,8 +163,35 @@ impl Site {
         self.delete(inventory, &series)
     }
 
-    fn publish(&mut self, receipt: Receipt, archive: Archive) -> Result<(), String> {
+    /// Returns what the verification of an archive would report.
+    fn report(&self, archive: &Archive) -> Report<Vec<ArchiveRecord>> {
+        let mut findings = Vec::new();
+        for file in archive.bad_files.iter().filter(|_| self.blindness != Blindness::Warnings) {
+            let entry = if self.blindness == Blindness::Members { "file" } else { file };
+            findings.push(json!({ "code": "checksum/differs", "severity": "warning", "message": "", "entry": entry }));
+        }
+        let is_incremental = archive.predecessor.is_some();
+        if is_incremental && self.blindness != Blindness::Increments {
+            findings.push(json!({ "code": "tar/incremental", "severity": "warning", "message": "" }));
+        }
+
+        let mut databases = Vec::new();
+        if !is_incremental {
+            databases.push(json!({ "member": "unchanged.sql", "kind": "mysql" }));
+        }
+        let is_hidden = is_incremental && self.blindness == Blindness::DumpsInIncrements;
+        if archive.dump != Dump::Absent && !is_hidden {
+            databases.push(json!({ "member": "shop.sql", "kind": "mysql", "empty": archive.dump == Dump::Empty }));
+        }
+        let record = serde_json::from_value(json!({ "findings": findings, "databases": databases })).unwrap();
+        Report::new(Overall::Pass, vec![record])
+    }
+
+    fn publish(&mut self, mut receipt: Receipt, archive: Archive) -> Result<(), String> {
         let name = archive.name.clone();
+        receipt.report = Some(self.report(&archive));
+        let host = self.world.host(archive.host);
+        host.last_backup = Some((name.clone(), host.dump));
         self.world.writers.push((self.world.hosts[archive.host].machine_id, archive.host_name.clone()));
         self.world.archives.push(archive);
         self.history.receipts.push(receipt.without_details());

@@ -18,6 +18,10 @@ pub enum Event {
         host: usize,
         hours: usize,
     },
+    /// A backup of the changes since the last one. It is a full backup unless the site has one host, and has a backup.
+    IncrementalBackup,
+    /// The second dump of the first host changes. Its other dump is always there.
+    WriteDump(Dump),
     /// The disk is full, so the backup makes room first. Then it succeeds or fails.
     BackupOnFullDisk {
         host: usize,
@@ -76,8 +80,18 @@ pub enum Event {
     },
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dump {
+    Absent,
+    Empty,
+    WithRows,
+}
+
 #[derive(Debug, Clone)]
 pub struct Host {
+    pub dump: Dump,
+    /// The name of the host's last archive, and the state of the dump at that time.
+    pub last_backup: Option<(String, Dump)>,
     pub machine_id: usize,
     pub name: String,
     pub passphrase: usize,
@@ -97,6 +111,10 @@ pub struct Archive {
     pub passphrase: usize,
     pub data_bytes: u64,
     pub bad_files: BTreeSet<&'static str>,
+    /// The dump as it is in this file. An incremental archive lacks a dump that has not changed.
+    pub dump: Dump,
+    /// The archive that an incremental archive builds on.
+    pub predecessor: Option<String>,
     /// When it was really written.
     pub time: i64,
     pub is_rotten: bool,
@@ -124,6 +142,8 @@ pub struct World {
 impl World {
     pub fn new() -> Self {
         let host = Host {
+            dump: Dump::Absent,
+            last_backup: None,
             machine_id: 0,
             name: "web".to_owned(),
             passphrase: 0,
@@ -169,6 +189,18 @@ impl Random {
             if policy != Retention::default() {
                 return policy;
             }
+        }
+    }
+
+    /// An event at a site that mostly makes incremental backups.
+    pub fn event_with_chains(&mut self) -> Event {
+        match (self.below(6), self.event()) {
+            // A receipt cannot show whether an incremental archive has repaired an ordinary file.
+            (0, _) | (_, Event::ToggleBadFile { .. }) => {
+                Event::WriteDump([Dump::Absent, Dump::Empty, Dump::WithRows][self.below(3)])
+            }
+            (1 | 2, _) => Event::IncrementalBackup,
+            (_, other) => other,
         }
     }
 
