@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    ContentKind, ContentOrigin, FileName, HEAD_BYTES, MemberAction, Segment, Sink, Treatment, VolumeLog, WalkOptions,
-    classify, detect_non_tar, has_zip_directory, is_cpio, no_members_finding, treatment, walk_cpio, walk_file,
-    walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    ContentKind, ContentOrigin, FileName, HEAD_BYTES, MemberAction, Segment, SingleFile, Sink, Treatment, VolumeLog,
+    WalkOptions, classify, detect_non_tar, has_zip_directory, is_cpio, no_members_finding, treatment, walk_cpio,
+    walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
@@ -247,6 +247,8 @@ impl ArchiveReader {
         self.kind = match kind {
             ContentKind::File(_) | ContentKind::Cpio => kind,
             _ if is_zip => ContentKind::Zip,
+            // Only the whole text shows whether the SQL of an unknown program has an end marker.
+            ContentKind::Script => ContentKind::File(SingleFile::SqlDump),
             _ if is_cpio(layer, self.salvage)? => ContentKind::Cpio,
             _ => match detect_non_tar(layer)? {
                 None => ContentKind::Tar,

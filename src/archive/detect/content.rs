@@ -53,7 +53,7 @@ pub enum ContentKind {
     Zip,
     /// A database, or a dump that a known program wrote.
     File(SingleFile),
-    /// SQL that a person or an unknown program wrote. Nothing marks its end.
+    /// SQL that a person or an unknown program wrote. Its end may not be marked.
     Script,
     /// An archive, image or encrypted file in a format that veritar does not read.
     Unsupported,

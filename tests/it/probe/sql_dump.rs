@@ -264,6 +264,22 @@ fn exports_by_phpmyadmin_end_with_a_setting() {
     assert_eq!((fact(&result, "server-version"), fact(&result, "database")), (vec!["10.4.11-MariaDB"], vec!["shop"]));
 }
 
+/// HeidiSQL names itself in the user's language, so only its statements show where its export ends.
+#[test]
+fn a_file_by_an_unknown_program_passes_only_with_its_end_marker() {
+    let rows: String = (0..9).map(|row| format!("INSERT INTO `t` (`x`) VALUES\r\n\t({row});\r\n")).collect();
+    let export = format!(
+        "-- Host: db\r\n/*!40111 SET @OLD_SQL_NOTES=@@SQL_NOTES, SQL_NOTES=0 */;\r\nCREATE TABLE `t` (`x` int);\r\n\
+         {rows}/*!40111 SET SQL_NOTES=IFNULL(@OLD_SQL_NOTES, 1) */;"
+    );
+    let verdict = |content: &[u8]| verify_source("shop.sql", whole(content), 1).verdict;
+    assert_eq!(verdict(export.as_bytes()), Verdict::Pass);
+    assert_eq!(verdict(&gzip(export.as_bytes())), Verdict::Pass);
+    for (line_end, _) in export.match_indices('\n') {
+        assert_ne!(verdict(&export.as_bytes()[..=line_end]), Verdict::Pass, "{line_end} bytes");
+    }
+}
+
 #[test]
 fn dumps_without_end_marker_are_inconclusive() {
     let unsaved: Vec<&str> = PHP_MY_ADMIN.lines().filter(|line| !line.contains("@OLD_")).collect();
