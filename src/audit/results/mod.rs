@@ -363,7 +363,9 @@ impl Results {
     /// Returns the stored reports on deleted archives. Only archives that were below one of `paths` are included.
     pub fn deleted_reports(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
         let audited: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
-        let excluded: Vec<String> = found.excluded.iter().map(ArchivePath::absolute_name).collect();
+        // The archives in a directory that cannot be read may still exist.
+        let unread = found.errors.iter().map(|(path, _)| path);
+        let excluded: Vec<String> = found.excluded.iter().chain(unread).map(ArchivePath::absolute_name).collect();
         let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));
         let existing: BTreeSet<String> = found.paths.iter().map(entry_name).collect();
         let names = self.storage.names().unwrap_or_default();

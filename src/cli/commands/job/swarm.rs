@@ -32,7 +32,7 @@ pub(super) fn script(job: &JobArgs, definition: &Definition) -> String {
     arguments.push(format!("--partition={PARTITION_FROM_ENVIRONMENT}"));
     let verify = service(job, definition, name, &verify_options, &arguments, |file| file.needed_by.includes_verify());
 
-    let merge_options = ["--restart-condition=none".to_owned()];
+    let merge_options = [r#"--restart-condition=none "$@""#.to_owned()];
     let merge_name = format!("{name}-verdict");
     let merge = service(job, definition, &merge_name, &merge_options, &definition.merge, |file| {
         file.needed_by.includes_merge()
@@ -43,8 +43,10 @@ pub(super) fn script(job: &JobArgs, definition: &Definition) -> String {
          # Verifies archives on the nodes of a Swarm, and merges the results into a verdict. Run it on a manager.\n\
          # The exit code is that of the audit, or 4 if the job cannot run.\n\
          # The directories must be on a shared disk, at the same path on all nodes, and usable by user {user}.\n\
-         # If a node is lost, run `docker node rm --force NODE` to move its task to another node.\n\
+         # If the image is in a private registry, run `docker login` on this manager first.\n\
          name={name}\n\
+         workers={workers}\n\
+         max_restarts={MAX_RESTARTS}\n\
          secrets='{}'\n\
          create_secrets() {{\n  :\n{create}}}\n\
          verify() {{\n  {verify}\n}}\n\
@@ -70,6 +72,8 @@ fn service(
 ) -> String {
     let JobArgs { name, image, memory, cpus, user, .. } = job;
     let mut lines = vec![format!("docker service create --detach --quiet --name={service} --mode=replicated-job")];
+    // Without this option, the nodes do not get the login of the manager, and they never use their own.
+    lines.push("--with-registry-auth".to_owned());
     lines.extend_from_slice(options);
     lines.push(format!("--user={user} --read-only --cap-drop=ALL --limit-memory={memory}"));
     lines.extend(cpus.map(|cpus| format!("--limit-cpu={cpus}")));

@@ -214,12 +214,7 @@ fn a_swarm_finds_what_one_machine_finds() {
     }
     swarm.kill(2);
     println!("{:.1?}: node 2 is lost", started.elapsed());
-    while !swarm.docker(0, "node inspect node-2").unwrap_or_default().contains("\"down\"") {
-        std::thread::sleep(Duration::from_millis(200));
-    }
     let definition = swarm.docker(0, "service inspect veritar-audit").unwrap();
-    swarm.docker(0, "node rm --force node-2").unwrap();
-    println!("{:.1?}: node 2 is removed", started.elapsed());
 
     let mut outputs = jobs.map(|job| job.wait_with_output().unwrap());
     println!("{:.1?}: the job has ended", started.elapsed());
