@@ -52,6 +52,26 @@ released_results() {
     veritar audit backups --results results --format json
 }
 
+released_hold_and_acceptance() {
+    released series --help | grep -q -e --hold || return 0
+    (umask 077 && echo first > one && echo second > two)
+    for name in a b; do _back_up released --passphrase-file one --name $name || return; done
+    _back_up released --passphrase-file two --name c > log
+    series=$(python3 -c 'import json; print(json.load(open("backups/c.tar.gpg.manifest.json"))["family"])')
+    released series backups --hold a.tar.gpg=audit > log && released series backups --accept "$series" > log || return
+    _back_up veritar --passphrase-file two --name d --keep-last 1 > log
+    [ -e backups/a.tar.gpg ] && [ ! -e backups/b.tar.gpg ]
+}
+extraction_report() {
+    released extract --help > log || return 0
+    veritar extract "$corpus/good/swarm.tgz" --to files --format json
+}
+repair_report() {
+    released repair --help | grep -q -e --format || return 0
+    head -c -20 "$corpus/good/swarm.tgz" > cut.tgz
+    veritar repair cut.tgz --to repaired.tar --format json
+}
+
 # Rules
 
 _disk_rules() { printf '%s\n' 'schema = 1' 'id = "disk"' 'title = "disks"' 'product = "disk"' "$@" > disk.toml; }

@@ -13,4 +13,4 @@ mod samples;
 mod a481365;
 mod d334833e;
 mod d4bcdae;
-mod unreleased;
+mod r151b9d59;

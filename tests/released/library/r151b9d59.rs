@@ -1,4 +1,4 @@
-//! Uses what the library has added since the last release. Rename this module after the next release.
+//! Uses what 151b9d59 has added to the library. The name of a module cannot begin with a digit.
 
 use std::path::PathBuf;
 use std::sync::Arc;
