@@ -18,7 +18,7 @@ use crate::checks::check_cluster;
 use crate::clusters::Cluster;
 use crate::ordinary::{AllSeries, SeriesAudit, SeriesOptions};
 use crate::record::AuditedArchive as _;
-use crate::restore::PlannedRestoreStep;
+use crate::restore::{ClusterRestore, PlannedRestoreStep, RestoreTarget};
 
 /// The maximum number of hosts, and of directories, that a report names for a cluster.
 const MAX_NAMED: usize = 3;
@@ -85,7 +85,9 @@ impl PartKind {
         ];
         let name = name.to_ascii_lowercase();
         let words: Vec<&str> = name.split(|letter: char| !letter.is_ascii_alphabetic()).collect();
-        WORDS.iter().find(|(word, _)| words.contains(word)).map(|(_, part)| *part)
+        let (_, part) = WORDS.iter().find(|(word, _)| words.contains(word))?;
+        // The manual calls the backup of the images `dtr-image-backup-DATE.tar`. The word alone means too many things.
+        Some(if *part == Self::Dtr && words.contains(&"image") { Self::Images } else { *part })
     }
 }
 
@@ -203,6 +205,23 @@ pub struct Audit {
 }
 
 impl Audit {
+    /// Describes what the audit of the clusters did not check because an option was not given.
+    pub(crate) fn not_checked(&self) -> Vec<String> {
+        let mut sentences = Vec::new();
+        if let [set] = &self.sets[..]
+            && self.options.parts.is_empty()
+            && !set.has_all_parts()
+        {
+            let titles: Vec<&str> = set.parts.iter().map(|part| part.kind.title()).collect();
+            let titles = titles.join(" and ");
+            sentences.push(format!("The cluster was assumed to have only {titles}; use --parts if it has more."));
+        }
+        if !self.sets.is_empty() && self.options.max_age.is_none() {
+            sentences.push("The age of the backups was not checked; use --max-age to set a limit.".to_owned());
+        }
+        sentences
+    }
+
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer
     /// be ready.
     pub fn add_unread(&mut self, unread: impl IntoIterator<Item = String>) {
@@ -250,18 +269,13 @@ impl BackupSet {
     /// empty if that set is needed but does not exist.
     pub fn steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
         let parts = if self.verdict == Readiness::Ready { Some(&self.parts) } else { self.earlier.as_ref() };
-        parts.map(|parts| crate::restore::steps(parts, records)).unwrap_or_default()
+        parts.map(|parts| ClusterRestore::new(parts, records, &RestoreTarget::default()).steps()).unwrap_or_default()
     }
 
     /// Returns the steps that restore as much of the cluster as possible. [`Self::losses`] says what they cannot
     /// restore. The list is empty if no archive passed.
     pub fn lossy_steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
-        if self.to_restore.is_empty() { Vec::new() } else { crate::restore::steps(&self.to_restore, records) }
-    }
-
-    /// Returns the address that the restored manager must have, if an archive states it.
-    pub fn manager_address<'a>(&self, records: &'a [ArchiveRecord]) -> Option<&'a str> {
-        crate::restore::manager_address(&self.to_restore, records)
+        ClusterRestore::new(&self.to_restore, records, &RestoreTarget::default()).steps()
     }
 
     /// Describes the data that a restore would lose. The list is empty if the set is ready and no newer backup has

@@ -154,9 +154,17 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
 
     // Deleted archives count: a part does not become optional because its backups are gone.
     let archives = || cluster.archives.iter().filter_map(|index| records.get(*index));
-    let known: BTreeSet<PartKind> = archives().filter_map(ArchiveRecord::part).collect();
+    let mut known: BTreeSet<PartKind> = archives().filter_map(ArchiveRecord::part).collect();
     // MKE 4 and MSR 4, the successors of UCP and DTR, are each restored from a single backup.
     if archives().any(restore::is_successor) {
+        return known.into_iter().collect();
+    }
+    // MSR 3 has its own users, so it can be restored into any cluster.
+    if archives().any(registries::belongs_to_msr_3) {
+        known.extend([PartKind::Dtr, PartKind::Images]);
+        if known.contains(&PartKind::Ucp) {
+            known.insert(PartKind::Swarm);
+        }
         return known.into_iter().collect();
     }
     let has_dtr_images = archives().any(registries::belongs_to_dtr);
@@ -248,6 +256,9 @@ impl<'a> SetChecks<'a> {
     /// Reports archives of a part that are newer than the selected one but did not pass.
     fn report_newer_failures(&mut self, part: &Part, candidates: &Candidates<'_>) {
         for failure in candidates.newer_failures(part) {
+            if self.record(part).is_some_and(|selected| is_encrypted_copy(failure, selected)) {
+                continue;
+            }
             let selected = self.name_of(part);
             let mut failed = name(failure);
             if failed == selected {
@@ -279,10 +290,22 @@ impl<'a> SetChecks<'a> {
             }
         }
 
+        let first_repeated = self.findings.len();
         for severity in [Severity::Error, Severity::Warning] {
             let findings = record.findings.iter().filter(|finding| finding.severity == severity);
             let subject = format!("{title}: {name}");
             self.findings.extend(findings.take(MAX_REPEATED).map(|finding| repeated(finding, &subject)));
+        }
+
+        if let Some(copy) = self.records.iter().find(|other| is_encrypted_copy(other, record)) {
+            let is_about_encryption = |finding: &&mut Finding| {
+                *finding.code == code::RULE_NOT_ENCRYPTED && finding.severity == Severity::Warning
+            };
+            for finding in self.findings.iter_mut().skip(first_repeated).filter(is_about_encryption) {
+                finding.severity = Severity::Info;
+                finding.fix =
+                    Some(format!("Verify the encrypted copy, {}, and then delete this file.", self::name(copy)));
+            }
         }
     }
 
@@ -401,9 +424,11 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// Checks that the parts were backed up in the order of [`PartKind`].
+    /// Checks that the parts were backed up in the order of [`PartKind`]. The images may come at any time: the manual
+    /// backs them up before the metadata, and [`images::check`] finds out whether that has lost an image.
     fn check_order(&mut self) {
-        let current = || self.parts.iter().filter(|part| part.status != PartStatus::Stale);
+        let current =
+            || self.parts.iter().filter(|part| part.status != PartStatus::Stale && part.kind != PartKind::Images);
         let taken: Vec<(&Part, StatedTime)> =
             current().filter_map(|part| Some((part, self.record(part)?.stated_time()?))).collect();
         for [(part, time), (next_part, next_time)] in taken.array_windows() {
@@ -463,6 +488,13 @@ fn why_needed(kind: PartKind) -> &'static str {
         PartKind::Dtr => "Without a backup of the DTR metadata, the names of all images are lost.",
         PartKind::Images => "Without a backup of the images, all images in the registry are lost.",
     }
+}
+
+/// Whether `copy` is what `gpg --symmetric` writes next to `original`, and is not known to be damaged. The manual of
+/// DTR encrypts its backups in this way.
+fn is_encrypted_copy(copy: &ArchiveRecord, original: &ArchiveRecord) -> bool {
+    let is_named_so = matches!(copy.source.strip_prefix(&original.source), Some(".gpg" | ".asc"));
+    is_named_so && !copy.is_deleted && matches!(copy.verdict, Overall::Pass | Overall::Inconclusive)
 }
 
 fn has_errors(record: &ArchiveRecord) -> bool {

@@ -30,8 +30,14 @@ struct Measure {
     format: fn(u64) -> String,
 }
 
-const MEASURES: [Measure; 3] = [
-    Measure { name: "size", read: |record| Some(record.bytes), format: human_bytes },
+/// The size of the file says more than that of its content, because a Swarm's log is mostly preallocated zeros.
+const FILE_SIZE: Measure = Measure { name: "size", read: |record| Some(record.bytes), format: human_bytes };
+
+/// Files with different layers can only be compared by their content. gpg, for example, also compresses.
+const CONTENT_SIZE: Measure =
+    Measure { name: "content", read: |record| Some(record.accounts?.payload_bytes), format: human_bytes };
+
+const COUNTS: [Measure; 2] = [
     Measure { name: "members", read: |record| Some(record.entries), format: |number| number.to_string() },
     Measure {
         name: "etcd keys",
@@ -87,7 +93,10 @@ impl<'a> History<'a> {
         let earlier: Vec<&ArchiveRecord> =
             older.iter().rev().copied().filter(is_comparable).take(MAX_COMPARED).collect();
 
-        let shrunk: Vec<String> = MEASURES.iter().filter_map(|measure| measure.shrinkage(record, &earlier)).collect();
+        let formats = |archive: &'a ArchiveRecord| archive.layers.iter().map(|layer| &layer.format);
+        let have_same_layers = earlier.iter().all(|other| formats(other).eq(formats(record)));
+        let measures = [if have_same_layers { FILE_SIZE } else { CONTENT_SIZE }].into_iter().chain(COUNTS);
+        let shrunk: Vec<String> = measures.filter_map(|measure| measure.shrinkage(record, &earlier)).collect();
         if shrunk.is_empty() {
             return None;
         }

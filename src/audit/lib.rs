@@ -96,7 +96,7 @@ pub use render::{
     AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
     write_restore_losses, write_restore_step,
 };
-pub use restore::PlannedRestoreStep;
+pub use restore::{ClusterRestore, DtrPorts, PlannedRestoreStep, RestoreTarget};
 pub use results::{JOB_FILES, Partition, ReadSettings, Results, Role, Start};
 
 // Only the tests, benchmarks and fuzz targets use these.

@@ -8,11 +8,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use veritar_core::{Secret, escaped_short};
 
+use crate::client::exited_with_error;
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::run::Command;
@@ -167,6 +168,19 @@ pub(crate) struct Container {
     config: ContainerConfig,
     state: Option<ContainerState>,
     mounts: Option<Vec<ContainerMount>>,
+    host_config: Option<HostConfig>,
+}
+
+#[derive(Clone, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct HostConfig {
+    port_bindings: Option<BTreeMap<String, Option<Vec<PortBinding>>>>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PortBinding {
+    host_port: String,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -183,15 +197,32 @@ struct ContainerState {
     running: Option<bool>,
 }
 
-#[derive(Clone, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[derive(Clone, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
 struct ContainerMount {
     /// The name of the volume. It is empty for a bind mount.
-    #[serde(default)]
     name: String,
+    source: PathBuf,
+    destination: PathBuf,
+}
+
+/// The data that a container has mounted at one path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Mount {
+    Volume(String),
+    HostPath(PathBuf),
 }
 
 impl Container {
+    /// Like [`Self::inspect`], but returns `None` if the engine does not describe the container.
+    pub(crate) fn find(docker: &Command, name: &str, context: &BackupContext) -> Result<Option<Self>, BackupError> {
+        match Self::inspect(docker, name, context) {
+            Ok(container) => Ok(Some(container)),
+            Err(error) if exited_with_error(&error) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     pub(crate) fn inspect(docker: &Command, name: &str, context: &BackupContext) -> Result<Self, BackupError> {
         let command = docker.clone().args(["container", "inspect", name]);
         let output = context.capture(&format!("inspect the container {name}"), &command)?;
@@ -222,6 +253,25 @@ impl Container {
         self.mounts.iter().flatten().map(|mount| mount.name.as_str()).filter(|name| !name.is_empty())
     }
 
+    pub(crate) fn mount_at(&self, destination: &Path) -> Option<Mount> {
+        let mount = self.mounts.iter().flatten().find(|mount| mount.destination == destination)?;
+        Some(if mount.name.is_empty() {
+            Mount::HostPath(mount.source.clone())
+        } else {
+            Mount::Volume(mount.name.clone())
+        })
+    }
+
+    /// Returns the port of the host that leads to this TCP port of the container.
+    pub(crate) fn published_port(&self, port: u16) -> Option<u16> {
+        let bindings = self.host_config.as_ref()?.port_bindings.as_ref()?.get(&format!("{port}/tcp"))?;
+        bindings.iter().flatten().find_map(|binding| binding.host_port.parse().ok())
+    }
+
+    pub(crate) fn image(&self) -> Option<&str> {
+        self.config.image.as_deref()
+    }
+
     pub(crate) fn image_tag(&self) -> Option<&str> {
         split_image(self.config.image.as_deref()?).1
     }
@@ -229,7 +279,7 @@ impl Container {
     /// Returns the image called `name` in the same registry and organisation as this container's image. Returns `None`
     /// if the container's image is known only by its digest. For example, the sibling `ucp` of
     /// `mirantis/ucp-proxy:3.4.5` is `mirantis/ucp`.
-    fn sibling_image(&self, name: &str) -> Option<String> {
+    pub(crate) fn sibling_image(&self, name: &str) -> Option<String> {
         let (repository, _tag) = split_image(self.config.image.as_deref()?);
         let (organisation, _name) = repository.rsplit_once('/')?;
         Some(format!("{organisation}/{name}"))
@@ -346,30 +396,6 @@ impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
     }
-}
-
-/// Chooses the image that contains the backup command.
-///
-/// An image that the user gave takes precedence. The next choice is the image `name` from the same registry and
-/// organisation as the running product. The last resort is the public image, which moved from `docker/` to `mirantis/`
-/// in the version `first_mirantis_version`.
-pub(crate) fn choose_image(
-    name: &str,
-    given: Option<&str>,
-    running: Option<&Container>,
-    version: &Version,
-    first_mirantis_version: (u32, u32, u32),
-    warnings: &mut Vec<String>,
-) -> Result<String, BackupError> {
-    let known = given.map(str::to_owned).or_else(|| running?.sibling_image(name));
-    let image = known.unwrap_or_else(|| {
-        let organisation = if version.is_at_least(first_mirantis_version) { "mirantis" } else { "docker" };
-        let image = format!("{organisation}/{name}");
-        warnings.push(format!("no image given, and none found on this engine; using {image}"));
-        image
-    });
-    validate_image(&image)?;
-    Ok(image)
 }
 
 /// Parses the client's JSON output. Errors give only the position, because the text can contain secrets.

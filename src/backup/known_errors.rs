@@ -13,12 +13,16 @@ const DOCKER: &[KnownError] = &[
         "this user has no access to the Docker engine; run as root or as a member of the group docker",
     ),
     (&["cannot connect to the docker daemon"], "the Docker engine is not running; start it and retry"),
+    // The client prints "Unable to find image" before every pull, so only a failed request to a registry counts.
     (
-        &["unable to find image"],
+        &["error response from daemon", "/v2/"],
         "the image for this version is missing and could not be pulled; load it with `docker image \
          load`, or specify the image and version",
     ),
-    (&["manifest", "not found"], "no image exists for this version; give the image and version of the running product"),
+    (
+        &["manifest for", "not found"],
+        "no image exists for this version; give the image and version of the running product",
+    ),
     (
         &["pull access denied"],
         "the image could not be pulled; load it with `docker image load`, or log in to its registry",
@@ -29,15 +33,27 @@ const DOCKER: &[KnownError] = &[
 /// Returns the last line of stderr that matches one of `product_errors` or an error of the Docker client, together with
 /// the explanation.
 pub(crate) fn find(error: &CommandError, product_errors: &[KnownError]) -> Option<(String, &'static str)> {
-    relevant_lines(error).into_iter().rev().find_map(|line| {
-        let (_, explanation) = product_errors.iter().chain(DOCKER).find(|(words, _)| contains_all(&line, words))?;
-        Some((line, *explanation))
+    let lines = relevant_lines(error);
+    lines.iter().rev().find_map(|line| {
+        // Docker's errors come first, because a registry can be unreachable in the same words as a product.
+        let (_, explanation) = DOCKER.iter().chain(product_errors).find(|(words, _)| contains_all(line, words))?;
+        Some((with_last_error(line, &lines), *explanation))
     })
 }
 
 /// Returns the last line of stderr that contains all `words`.
 pub(crate) fn find_line(error: &CommandError, words: &[&str]) -> Option<String> {
-    relevant_lines(error).into_iter().rev().find(|line| contains_all(line, words))
+    let lines = relevant_lines(error);
+    lines.iter().rfind(|line| contains_all(line, words)).map(|line| with_last_error(line, &lines))
+}
+
+/// Appends the program's last error to a recognised `line`. The patterns are not from the products' sources, so a match
+/// must never hide the real cause.
+fn with_last_error(line: &str, lines: &[String]) -> String {
+    match lines.iter().rfind(|last| *last == line || !last.contains("--help")) {
+        Some(last) if last != line => format!("{line} | {last}"),
+        _ => line.to_owned(),
+    }
 }
 
 fn contains_all(line: &str, words: &[&str]) -> bool {

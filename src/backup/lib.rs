@@ -116,6 +116,7 @@ mod ping;
 mod pipeline;
 mod product;
 mod product_file;
+mod product_image;
 mod publish;
 mod receipt;
 mod run;
@@ -125,6 +126,7 @@ mod status;
 mod swarm;
 mod ucp;
 mod ucp_api;
+mod volume;
 
 pub use command::{CommandBackup, CommandOptions, command_series};
 pub use context::BackupContext;
@@ -134,11 +136,12 @@ pub use error::BackupError;
 pub use http::TrustedCas;
 pub use images::{ImageSource, Images, ImagesOptions};
 pub use kubernetes::KubernetesCluster;
-pub use msr::{Msr, MsrOptions};
+pub use msr::{Msr, MsrOptions, Orchestrator};
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, plausible_times};
 pub use ping::{PingEvent, PingUrl};
 pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
 pub use product::{PlannedStep, Product, rules_for};
+pub use product_image::ProductImage;
 pub use publish::{
     Expired, Files, History, Pruner, PublishError, Retention, Target, TargetDirectory, held_archives,
     write_refusal_report,
@@ -146,7 +149,7 @@ pub use publish::{
 pub use receipt::receipt_of_refusal;
 pub use run::{Command, CommandProgress, ProgressHandler, isolated, run_command};
 pub use status::{Expectations, Status, write_status, write_status_metrics};
-pub use swarm::{Swarm, SwarmOptions, run_restart_helper};
+pub use swarm::{SWARM_LOCK, Swarm, SwarmOptions, run_restart_helper};
 pub use ucp::{Ucp, UcpOptions};
 pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming};
 

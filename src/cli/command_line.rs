@@ -129,7 +129,8 @@ pub(super) enum Command {
     /// veritar runs the steps that `veritar audit` prints. It asks for confirmation before each step that changes
     /// something. To continue after an interruption, run `veritar restore` again without a path.
     ///
-    /// This command must run as root. It refuses to run on a machine that is part of a Swarm or has running containers.
+    /// This command must run as root. It refuses to restore Swarm or UCP on a machine that is part of a Swarm or has
+    /// running containers.
     ///
     /// For backups that are not of a Docker cluster, run `veritar audit` and follow the steps that it prints.
     Restore(Box<restore::RestoreArgs>),

@@ -1534,8 +1534,8 @@ codes! {
         "Put the date in the file name, as in `dtr-2026-12-21.tar`.";
     AUDIT_WRONG_ORDER = "audit/wrong-order", Warning, Fail,
         "the backups were taken in the wrong order",
-        "The parts refer to each other. For example, the DTR metadata refers to the images. Suppose that the images are backed up first, and someone pushes an image before the metadata is backed up. After a restore, the metadata then lists an image that does not exist.",
-        "Back up Swarm first, then UCP, then the DTR metadata, and then the DTR images.";
+        "The parts refer to each other. For example, the DTR metadata refers to the users of UCP. Changes between the backups can leave such references without a target.",
+        "Back up Swarm first, then UCP, and then DTR.";
     AUDIT_OTHER_CLUSTER = "audit/other-cluster", Error, Fail,
         "a backup comes from another cluster",
         "The certificates, nodes and users of different clusters do not work together.",

@@ -19,6 +19,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("image", "image of the container"),
         ("version", "UCP version, from the label `com.docker.ucp.version`"),
         ("instance", "cluster ID, from the label `com.docker.ucp.InstanceID`"),
+        ("ucp-port", "port of the host at which UCP listens; only for the container `ucp-controller`"),
+        ("ucp-image", "repository of UCP's own image, such as `mirantis/ucp`; only for the container `ucp-controller`"),
         (
             "advertise-address",
             "address or host name at which other nodes reach the container. The probe reads it from the arguments or \
@@ -46,6 +48,8 @@ enum Field {
     Marker,
     Name,
     Fact(&'static str),
+    /// The port of the host that leads to port 8080, at which the controller of UCP listens.
+    ControllerPort,
     /// An argument or environment variable, which may hold the advertised address.
     Argument,
 }
@@ -60,6 +64,7 @@ const FIELDS: &[(&str, Field)] = &[
     ("/Config/Image", Field::Fact("image")),
     ("/Config/Labels/com.docker.ucp.version", Field::Fact("version")),
     ("/Config/Labels/com.docker.ucp.InstanceID", Field::Fact("instance")),
+    ("/HostConfig/PortBindings/8080~1tcp/0/HostPort", Field::ControllerPort),
     ("/Args/*", Field::Argument),
     ("/Config/Cmd/*", Field::Argument),
     ("/Config/Entrypoint/*", Field::Argument),
@@ -85,6 +90,7 @@ struct ContainerInfo {
     has_marker: bool,
     name: Option<String>,
     facts: Vec<(&'static str, String)>,
+    controller_port: Option<u16>,
     arguments: Vec<String>,
 }
 
@@ -161,8 +167,20 @@ impl ContainerInfo {
             (Field::Fact(name), JsonValue::String(text)) if !text.is_empty() => {
                 self.facts.push((name, text.to_owned()));
             }
+            (Field::ControllerPort, JsonValue::String(port)) => self.controller_port = port.parse().ok(),
             (Field::Argument, JsonValue::String(text)) => self.arguments.push(text.to_owned()),
             _ => {}
+        }
+    }
+
+    /// Reports the settings of UCP that the description of its controller shows.
+    fn report_controller(&self, result: &mut ProbeResult) {
+        if let Some(port) = self.controller_port {
+            result.add_fact("ucp-port", port.to_string());
+        }
+        let image = self.facts.iter().find(|(name, _)| *name == "image");
+        if let Some((organisation, _)) = image.and_then(|(_, image)| image.rsplit_once('/')) {
+            result.add_fact("ucp-image", format!("{organisation}/ucp"));
         }
     }
 
@@ -211,6 +229,9 @@ fn report(info: ContainerInfo, expected_container: Option<&[u8]>, result: &mut P
             result.add_fault(&code::INSPECT_WRONG_CONTAINER, None, message);
         }
         result.add_fact("container", name);
+    }
+    if name == Some("ucp-controller") {
+        info.report_controller(result);
     }
     if let Some(address) = info.advertised_address() {
         result.add_fact("advertise-address", address);

@@ -42,6 +42,9 @@ pub struct AuditDocument<'a> {
     /// `veritar series --end`.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     ignored: &'a [String],
+    /// What the audit of the clusters did not check, each with the option that adds the check.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_checked: Vec<String>,
     /// Number of archives that exist. Those that are neither `failed` nor `missing` were verified.
     planned: usize,
     /// Archives whose verification crashed on every attempt.
@@ -117,6 +120,7 @@ pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_bl
         unread: &audit.unread,
         unidentified: audit.unidentified.iter().filter_map(|index| Some(&*records.get(*index)?.source)).collect(),
         ignored: &audit.ignored,
+        not_checked: audit.not_checked(),
         planned: records.iter().filter(|record| !record.is_deleted).count(),
         failed: unverified(Unverified::Failed),
         missing: unverified(Unverified::Missing),

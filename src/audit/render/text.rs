@@ -79,8 +79,8 @@ pub fn write_audit_with(
     write_unidentified(out, audit, records)?;
     write_ignored(out, audit)?;
 
-    if is_terminal && options.has_audit_hints {
-        write_assumptions(out, audit)?;
+    if options.has_audit_hints {
+        audit.not_checked().iter().try_for_each(|sentence| out.prose("", sentence))?;
     }
     match &audit.sets[..] {
         [set] if is_terminal && set.verdict == audit.verdict && audit.series.counted().is_empty() => {
@@ -99,22 +99,6 @@ fn describe_age(set: &BackupSet, audit: &Audit, records: &[ArchiveRecord]) -> Op
     let seconds = audit.options.restore_time.duration_since(oldest?).as_secs();
     let subject = if oldest == newest { "its backup" } else { "the backup of its oldest part" };
     (seconds >= 0).then(|| format!("{subject} is {} old", human_duration(seconds)))
-}
-
-/// Writes what the audit did not check because an option was not given.
-fn write_assumptions(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
-    if let [set] = &audit.sets[..]
-        && audit.options.parts.is_empty()
-        && !set.has_all_parts()
-    {
-        let titles: Vec<&str> = set.parts.iter().map(|part| part.kind.title()).collect();
-        let titles = titles.join(" and ");
-        out.prose("", &format!("The cluster was assumed to have only {titles}; use --parts if it has more."))?;
-    }
-    if !audit.sets.is_empty() && audit.options.max_age.is_none() {
-        out.prose("", "The age of the backups was not checked; use --max-age to set a limit.")?;
-    }
-    Ok(())
 }
 
 /// Writes the parts, errors, restore steps and warnings of the only cluster of an audit.

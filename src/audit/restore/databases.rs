@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use veritar_core::{escaped_short, shell_quoted};
 use veritar_verify::document::{Database, DatabaseKind};
 
-use super::PlannedRestoreStep;
+use super::{PlannedRestoreStep, stop_if};
 
 /// The maximum length of the part of a new name that comes from the dump. PostgreSQL allows 63 bytes in total.
 const MAX_NAME_CHARS: usize = 45;
@@ -27,9 +27,17 @@ const CREATE_ROLES: &str = r"sed '/^PUBLIC$/d; s/.*/SELECT $$CREATE ROLE &$$ WHE
 /// `--create` they would drop the existing one.
 const WITHOUT_CLEANING: &str = r"sed -E '1,/^-- .*Name: /{/^(DROP|ALTER) /d}'";
 
-/// Lists the databases of MySQL that have tables, apart from those of the server itself.
-const USED_DATABASES: &str = "SELECT DISTINCT table_schema FROM information_schema.tables\n  \
-    WHERE table_schema NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')";
+/// Lists the databases of MySQL that have any content, apart from those of the server itself.
+const USED_DATABASES: &str = "SELECT name FROM (SELECT table_schema AS name FROM tables\n  \
+    UNION SELECT routine_schema FROM routines UNION SELECT event_schema FROM events) AS used\n  \
+    WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')";
+
+/// Reads the MySQL dump `$dump`, and sets two variables.
+///
+/// `$code` has the statements without comments, strings, rows and the queries of views. `$named` has a line for each
+/// database that a statement selects, creates or drops, or that qualifies a name. It has the line `?` for a statement
+/// whose target cannot be read, such as the client's `source` or a `USE` that continues in the next line.
+const FIND_MYSQL_TARGETS: &str = include_str!("mysql_targets.sh");
 
 /// A dump or database in the directory that the first step has filled.
 pub(super) struct Dump {
@@ -83,11 +91,6 @@ fn new_name(dump: &Dump, uses: &mut BTreeMap<String, usize>) -> String {
     let count = uses.entry(name.clone()).or_default();
     *count += 1;
     if *count == 1 { format!("{name}_restored") } else { format!("{name}_restored{count}") }
-}
-
-/// Returns a command that ends the step with `message` if `condition` holds.
-fn stop_if(condition: &str, message: &str) -> String {
-    format!("if {condition}; then\n  echo '{message}' >&2; exit 1\nfi")
 }
 
 fn postgres_needs(dump: &Dump) -> Vec<String> {
@@ -179,22 +182,28 @@ fn postgres_server(dump: &Dump) -> PlannedRestoreStep {
 }
 
 fn mysql(dump: &Dump, name: &str) -> PlannedRestoreStep {
-    let path = &dump.path;
-    // `--skip-force` overrules an option file that tells the client to continue after errors.
-    let load = |database: &str| format!("mariadb --skip-force{database} < {path}");
+    // `--skip-force` overrules an option file that tells the client to continue after errors. Such a file can also
+    // select a database, so a dump that selects its own begins in `information_schema`, which is read-only.
+    let load = |database: &str| format!(r#"mariadb --skip-force {database} < "$dump""#);
 
-    // A dump of all databases includes `mysql`, which every server has. It may replace that only on an unused server.
     let commands = vec![
-        format!("named=$(sed -n 's/^USE `\\(.*\\)`;.*/\\1/p' {path})"),
-        format!("existing=$(mariadb -N -e \"{USED_DATABASES}\")"),
+        format!("dump={}", dump.path),
+        FIND_MYSQL_TARGETS.trim_end().to_owned(),
+        format!("existing=$(mariadb -N --raw --skip-table information_schema -e \"{USED_DATABASES}\")"),
+        // Only names in ASCII can be compared, because the dump and the client may use different character sets.
         stop_if(
-            r#"test -n "$existing" && grep -Fix -e "$existing" -e mysql <<< "$named""#,
-            "the dump would overwrite these databases; use another server",
+            r#"test -n "$existing" && LC_ALL=C grep -qE '[?]|[^ -~]' <<< "$named""#,
+            "cannot tell which databases the dump writes to; use a server without databases",
+        ),
+        // A dump of all databases includes `mysql`, which every server has. It may replace that only on an unused one.
+        stop_if(
+            r#"test -n "$existing" && grep -Fix -e "$existing" -e mysql <<< "$named" | sort -u"#,
+            "the dump could overwrite these databases; use another server",
         ),
         format!(
-            "if test -n \"$named\"; then\n  {}\nelse\n  mariadb -e 'CREATE DATABASE {name}'\n  {}\nfi",
-            load(""),
-            load(&format!(" {name}"))
+            "if grep -qiE '^USE\\b' <<< \"$code\"; then\n  {}\nelse\n  mariadb -e 'CREATE DATABASE {name}'\n  {}\nfi",
+            load("information_schema"),
+            load(name)
         ),
     ];
     PlannedRestoreStep {

@@ -4,7 +4,7 @@ use veritar_core::{human_bytes, shell_quoted};
 use veritar_io::ObjectUrl;
 use veritar_verify::document::ArchiveRecord;
 
-use super::{PlannedRestoreStep, RestoreSet};
+use super::{ClusterRestore, PlannedRestoreStep};
 use crate::record::AuditedArchive as _;
 
 /// Returns whether the archive is in an object store or on a web server.
@@ -45,7 +45,7 @@ pub(super) fn without_leading_dash(path: &str) -> String {
 }
 
 /// Returns the step that downloads the remote archives of a set, or `None` if all are local.
-pub(super) fn step(set: RestoreSet<'_>) -> Option<PlannedRestoreStep> {
+pub(super) fn step(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
     let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_remote(archive)).collect();
     if remote.is_empty() {
         return None;

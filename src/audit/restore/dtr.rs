@@ -3,139 +3,161 @@
 //! DTR (Docker Trusted Registry, later renamed MSR) runs on a cluster that UCP manages. Each of its servers is called a
 //! *replica*. The metadata is its database, which is backed up separately from the images.
 
-use veritar_core::{human_bytes, human_duration, shell_quoted};
+use veritar_backup::ProductImage;
+use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
-use super::{PlannedRestoreStep, RestoreSet, release};
+use super::storage::Storage;
+use super::target::{DtrPorts, Image, assumed};
+use super::{ClusterRestore, PlannedRestoreStep, release, stop_if};
 
-/// The kind of storage that holds the images.
-enum Storage<'a> {
-    /// A Docker volume that belongs to the replica with this ID.
-    Replica(&'a str),
-    /// An NFS share that all replicas use.
-    Nfs,
-}
+pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
+    let stated = Storage::of(set);
+    let assumption =
+        stated.is_none().then(|| assumed("a DTR that kept its images in its default volume or in the cloud"));
+    let storage = stated.unwrap_or_else(|| Storage::Volume(default_volume(set)));
 
-impl<'a> Storage<'a> {
-    fn of(set: RestoreSet<'a>) -> Self {
-        let directory = set.images.and_then(|images| images.captured("storage")).unwrap_or_default();
-        if ["dtr-nfs-registry-", "dtr-registry-nfs-"].iter().any(|volume| directory.contains(volume)) {
-            return Self::Nfs;
-        }
-        let replica = [set.images, set.dtr].into_iter().flatten().find_map(|archive| archive.captured("replica"));
-        Self::Replica(replica.unwrap_or("REPLICA_ID"))
+    let mut steps = Vec::new();
+    if let Some(dtr) = set.dtr.filter(|_| set.target.dtr_node.is_none()) {
+        steps.extend([check_ports(set.dtr_ports()), remove(dtr, set)]);
     }
-}
-
-pub(super) fn steps(set: RestoreSet<'_>) -> Vec<PlannedRestoreStep> {
-    let storage = Storage::of(set);
-    let removal = set.dtr.map(|dtr| remove(dtr, set));
-    let images = set.images.map(|images| match &storage {
-        Storage::Replica(id) => {
-            let volume = RestorePath::in_data_root(&format!("/volumes/dtr-registry-{id}"));
-            // A Docker volume keeps its content in `_data`. If the archive has the whole volume, it is restored as a
-            // whole, so that its directories keep their owners.
-            match storage_member(images).strip_suffix("/_data/docker") {
-                Some(member) => unpack_images(images, member, &volume),
-                None => unpack_images(images, storage_member(images), &volume.with_suffix("/_data/docker")),
-            }
-        }
-        Storage::Nfs => {
-            let mut step = unpack_images(images, storage_member(images), &RestorePath::at("/mnt/docker"));
-            step.action = "Unpack the images onto their share, if it no longer has them".to_owned();
-            step.commands.insert(0, "mount -t nfs NFS_SERVER:/NFS_PATH /mnt".to_owned());
-            step.commands.push("umount /mnt".to_owned());
-            step
-        }
-    });
+    let images = set.images.map(|images| storage.unpack(images));
     let metadata = set.dtr.map(|dtr| restore(dtr, set, &storage));
-    removal.into_iter().chain(images).chain(metadata).collect()
+    for mut step in images.into_iter().chain(metadata) {
+        step.needs.extend(assumption.clone());
+        steps.push(step);
+    }
+    steps
 }
 
-/// Returns the quoted name of the DTR image. Its repository has changed twice over the releases.
-fn image(dtr: &ArchiveRecord) -> String {
-    let version = dtr.version();
-    // The patterns match the major and minor version: up to 2.7, then 2.8 and 2.9, then all later ones.
-    let repository = match release(version) {
-        (..=2, ..=7) => "docker/dtr",
-        (..=2, 8 | 9) => "mirantis/dtr",
-        _ => "registry.mirantis.com/msr/dtr",
-    };
-    shell_quoted(&format!("{repository}:{}", version.unwrap_or("DTR_VERSION")))
+/// Returns the ID that the restored replica gets. It must be the one in the name of the volume with the images.
+fn replica(set: ClusterRestore<'_>) -> &str {
+    let archives = [set.images, set.dtr].into_iter().flatten();
+    let mut stated = archives.filter_map(|archive| archive.captured("replica").or(archive.recorded("replica")));
+    stated.find(|id| id.bytes().all(|byte| byte.is_ascii_hexdigit())).unwrap_or("REPLICA_ID")
 }
 
-fn remove(dtr: &ArchiveRecord, set: RestoreSet<'_>) -> PlannedRestoreStep {
+fn default_volume(set: ClusterRestore<'_>) -> String {
+    format!("dtr-registry-{}", replica(set))
+}
+
+fn ucp_url(set: ClusterRestore<'_>) -> String {
+    shell_quoted(set.ucp_url().as_deref().unwrap_or("https://UCP_ADDRESS"))
+}
+
+/// Returns the step that stops the restore of DTR on a node where UCP, or anything else in Docker, has its ports.
+fn check_ports(ports: DtrPorts) -> PlannedRestoreStep {
+    let DtrPorts { http, https, .. } = ports;
     PlannedRestoreStep {
-        action: "If a node still has containers of DTR, remove them there".to_owned(),
-        warning: Some("deletes the volumes of the replica, and with them all images that are stored on this node"),
-        needs: vec!["an administrator of UCP".to_owned()],
-        commands: vec![format!(
-            "docker container run --rm -it {} destroy --ucp-insecure-tls --ucp-url {}",
-            image(dtr),
-            set.ucp_url()
-        )],
+        action: "Go to the node for DTR, which is usually a worker, and check that its ports are free".to_owned(),
+        commands: vec![
+            "containers=$(docker container ls --format '{{.Names}} {{.Ports}}' | sed /^dtr-/d)".to_owned(),
+            // A service publishes its ports on all nodes, but only a manager can list them.
+            "services=$(docker service ls --format '{{.Name}} {{.Ports}}' 2> /dev/null || true)".to_owned(),
+            stop_if(
+                &format!(r#"printf '%s\n' "$containers" "$services" | grep -E ':({http}|{https})->'"#),
+                "a port of DTR is in use; choose another node, or other ports",
+            ),
+        ],
+        is_read_only: true,
         ..PlannedRestoreStep::default()
     }
 }
 
-/// Returns the directory in the archive that holds the images.
-pub(super) fn storage_member(images: &ArchiveRecord) -> &str {
-    images.captured("storage").unwrap_or("docker")
-}
-
-/// Returns the step that unpacks the directory `member` of the archive to `target`. The images come before the
-/// metadata, as in the manual, so that DTR finds them when it starts.
-pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &RestorePath) -> PlannedRestoreStep {
-    /// Below this size, neither the disk space nor the time is worth mentioning.
-    const LARGE_BYTES: u64 = 10_000_000_000;
-    const BYTES_PER_SECOND: u64 = 200_000_000;
-
-    let bytes = images.inventory.map_or(0, |inventory| inventory.content_bytes);
-    let mut needs = Vec::new();
-    if bytes >= LARGE_BYTES {
-        let seconds = i64::try_from(bytes / BYTES_PER_SECOND).unwrap_or(i64::MAX);
-        needs.push(format!(
-            "{} of free disk space; at 200 MB/s, unpacking takes {}",
-            human_bytes(bytes),
-            human_duration(seconds)
+/// Returns the step that destroys the old replica, but only if this engine has it. `destroy` acts through UCP, so it
+/// could otherwise hit the live cluster during a trial restore. It may also fail if there is no replica.
+fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>) -> PlannedRestoreStep {
+    let (replica, image) = (replica(set), Image::of(ProductImage::Dtr, dtr));
+    let mut commands = vec![
+        "names=$(docker container ls --all --filter name=dtr- --format '{{.Names}}')".to_owned(),
+        r#"replicas=$(sed -nE 's/^dtr-.*-([0-9a-f]{12})$/\1/p' <<< "$names" | sort -u)"#.to_owned(),
+        r#"if test -z "$replicas"; then echo 'this node has no replica'; exit 0; fi"#.to_owned(),
+        stop_if(
+            &format!(r#"grep -vxF {replica} <<< "$replicas""#),
+            "the backup is not from this replica; destroy it yourself, or use another node",
+        ),
+    ];
+    if set.images.is_none() {
+        let images = RestorePath::in_data_root(&format!("/volumes/{}/_data/docker", default_volume(set)));
+        commands.extend(images.setup_commands());
+        commands.push(stop_if(
+            &format!("test -e {images}"),
+            "this would delete images that have no backup; run `veritar backup images` first",
         ));
     }
+    commands.push(format!(
+        "docker container run --rm -it {} destroy --replica-id {replica} \\\n    --ucp-insecure-tls --ucp-url {}",
+        image.name,
+        ucp_url(set)
+    ));
     PlannedRestoreStep {
-        action: "Unpack the images, on the node that will run the registry".to_owned(),
-        needs,
-        commands: archive::unpack_member(images, member, target),
+        action: "If this node still has the old replica of DTR, remove it".to_owned(),
+        warning: Some("deletes the volumes of the replica, and with them all images that are stored on this node"),
+        needs: vec!["an administrator of UCP".to_owned()],
+        commands,
+        check: Some("no other node has a replica of the old DTR; if one does, destroy that replica too".to_owned()),
         ..PlannedRestoreStep::default()
     }
 }
 
-fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
-    let (release, image) = (release(dtr.version()), image(dtr));
-    let mut create_volume = None;
-    let storage_options = match storage {
-        // Before 2.6, DTR has neither `--dtr-storage-volume` nor `--dtr-use-default-storage`. It uses the replica's
-        // volume unless it is given an NFS URL.
-        Storage::Nfs if release < (2, 6) => "--nfs-storage-url nfs://NFS_SERVER/NFS_PATH".to_owned(),
-        Storage::Nfs => {
-            create_volume = Some(
-                "docker volume create --opt type=nfs --opt o=addr=NFS_SERVER,rw --opt device=:/NFS_PATH dtr-images",
-            );
-            "--dtr-storage-volume dtr-images".to_owned()
+/// Returns the options that tell DTR where the images are, and the command that must run before.
+fn storage_options(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> (String, Option<String>) {
+    let release = release(dtr.version());
+    let volume = |name: &str| format!(" --dtr-storage-volume {}", shell_quoted(name));
+    match storage {
+        Storage::Volume(name) if *name != default_volume(set) => (volume(name), None),
+        Storage::Volume(_) if release < (2, 6) => (String::new(), None),
+        Storage::Volume(_) => (" --dtr-use-default-storage".to_owned(), None),
+        Storage::HostPath(path) => (volume(path), None),
+        // Docker would otherwise create an empty local volume of that name.
+        Storage::External(name) => {
+            (volume(name), Some(format!("docker volume inspect {} > /dev/null", shell_quoted(name))))
         }
-        Storage::Replica(id) if release < (2, 6) => format!("--replica-id {}", shell_quoted(id)),
-        Storage::Replica(id) => format!("--replica-id {} --dtr-use-default-storage", shell_quoted(id)),
-    };
+        // `--nfs-storage-url` erases the tags in 2.5 with online garbage collection, and in 2.6.0 to 2.6.3.
+        Storage::Nfs(share) if release < (2, 5) => (format!(" --nfs-storage-url {}", shell_quoted(&share.url())), None),
+        Storage::Nfs(share) => (volume(share.volume), Some(share.create_volume())),
+    }
+}
+
+impl ClusterRestore<'_> {
+    /// Whether some steps must run on DTR's own node, because they prepare its storage.
+    pub fn needs_dtr_node(self) -> bool {
+        self.images.is_some() || matches!(Storage::of(self), Some(Storage::Nfs(_) | Storage::External(_)))
+    }
+}
+
+fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
+    const THIS_NODE: &str = r#""$(docker info --format '{{.Name}}')""#;
+
+    let image = Image::of(ProductImage::Dtr, dtr);
+    let (url, replica) = (ucp_url(set), replica(set));
+    let node = set.target.dtr_node.as_deref().map_or(THIS_NODE.to_owned(), shell_quoted);
+    let DtrPorts { http, https, are_assumed } = set.dtr_ports();
+    let (storage_options, preparation) = storage_options(dtr, set, storage);
     let run = format!(
         r#"docker container run --rm -i \
-    --env UCP_USERNAME --env UCP_PASSWORD --env DTR_EXTERNAL_URL {image} restore \
-    --ucp-url {} --ucp-insecure-tls --ucp-node "$(docker info --format '{{{{.Name}}}}')" \
-    {storage_options}"#,
-        set.ucp_url()
+    --env UCP_USERNAME --env UCP_PASSWORD {} restore \
+    --ucp-url {url} --ucp-insecure-tls --ucp-node {node} \
+    --dtr-external-url "$DTR_EXTERNAL_URL" --replica-http-port {http} --replica-https-port {https} \
+    --replica-id {replica}{storage_options}"#,
+        image.name
     );
+
+    let mut needs = vec![
+        image.need(),
+        format!("the UCP of the backup at {url}, because no other has the users who own the repositories"),
+    ];
+    if set.is_ucp_port_assumed() && set.ucp_url().is_some() {
+        needs.push(assumed("UCP at port 443"));
+    }
+    if are_assumed {
+        needs.push(assumed(&format!("the ports {http} and {https} for DTR")));
+    }
 
     // A user may paste these commands into a terminal. `read` does not take the following lines as its answer, because
     // `PlannedRestoreStep::script` wraps them in one block, which bash reads completely before it runs anything.
-    let mut commands: Vec<String> = create_volume.map(str::to_owned).into_iter().collect();
+    let mut commands: Vec<String> = preparation.into_iter().collect();
     commands.extend(
         [
             "read -rp 'Name of a UCP administrator: ' UCP_USERNAME",
@@ -147,13 +169,11 @@ fn restore(dtr: &ArchiveRecord, set: RestoreSet<'_>, storage: &Storage<'_>) -> P
     );
     commands.push(archive::pipe(dtr, &run));
     PlannedRestoreStep {
-        action: "Restore the metadata of DTR, on the same node".to_owned(),
-        needs: vec![
-            format!("the image {image}"),
-            "the UCP cluster that the backup comes from, because no other cluster has the users who own the \
-             repositories"
-                .to_owned(),
-        ],
+        action: format!(
+            "Restore the metadata of DTR, on {}",
+            set.target.dtr_node.as_deref().unwrap_or("the same node")
+        ),
+        needs,
         commands,
         check: Some("an image can be pulled; then add the other replicas with the command `join`".to_owned()),
         ..PlannedRestoreStep::default()

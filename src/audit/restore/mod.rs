@@ -5,8 +5,10 @@
 //! (later MSR), and the images of that registry. Each is described by its *record*, the report on its verification.
 //!
 //! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. The modules
-//! `series` and `databases` plan the restore of a backup that belongs to no cluster. Each other module handles one
-//! product. File names and values from archives are always quoted in commands.
+//! `series` and `databases` plan the restore of a backup that belongs to no cluster. `target` and `storage` find out
+//! where the products belong. Each other module handles one product.
+//!
+//! File names and values from archives are always quoted in commands.
 
 mod archive;
 mod databases;
@@ -15,20 +17,23 @@ mod dtr;
 mod msr;
 mod registry;
 mod series;
+mod storage;
 mod successors;
+mod target;
 mod swarm;
 mod ucp;
 
 pub(crate) use databases::DatabaseNames;
 pub(crate) use series::series_steps;
 pub(crate) use successors::is_successor;
+pub use target::{DtrPorts, RestoreTarget};
 
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
 use crate::assessment::{Part, PartKind};
 use crate::record::AuditedArchive as _;
-use crate::registries::belongs_to_dtr;
+use crate::registries::{belongs_to_dtr, belongs_to_msr_3};
 
 /// A step of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -72,66 +77,47 @@ impl PlannedRestoreStep {
 }
 
 /// The placeholders for values that no archive states, each with its meaning.
-const PLACEHOLDERS: [(&str, &str); 8] = [
+const PLACEHOLDERS: [(&str, &str); 11] = [
     ("DTR_VERSION", "the version of DTR that wrote the backup"),
-    ("IMAGE_VOLUME", "the directory of the PersistentVolume for images"),
+    ("IMAGE_VOLUME", "the directory at which the volume for the images is mounted"),
+    ("KUBE_CONTEXT", "the kubeconfig context of the cluster to restore MSR in"),
+    ("MSR_INSTALLATION", "the name of the installation of MSR to overwrite, which is usually msr"),
+    ("MSR_NAMESPACE", "the Kubernetes namespace of that installation"),
     ("NFS_PATH", "the exported directory, without the first slash"),
     ("NFS_SERVER", "the server of the share with the images"),
     ("REPLICA_ID", "the 12 hexadecimal digits at the end of the old DTR's volume names"),
     ("STORAGE_ACCOUNT", "the storage account of the container"),
-    ("UCP_ADDRESS", "the address of a UCP manager"),
+    ("UCP_ADDRESS", "the address of a UCP manager, with its port unless that is 443"),
     ("UCP_VERSION", "the version of UCP that wrote the backup"),
 ];
 
-/// The archives to restore.
+/// The archives of a cluster to restore, and the user's choices of where to restore them.
 #[derive(Clone, Copy)]
-struct RestoreSet<'a> {
+pub struct ClusterRestore<'a> {
+    target: &'a RestoreTarget,
     swarm: Option<&'a ArchiveRecord>,
     ucp: Option<&'a ArchiveRecord>,
     dtr: Option<&'a ArchiveRecord>,
     images: Option<&'a ArchiveRecord>,
 }
 
-/// Returns the address that the first manager must have, because the restored Swarm keeps its old address.
-pub(crate) fn manager_address<'a>(parts: &[Part], records: &'a [ArchiveRecord]) -> Option<&'a str> {
-    RestoreSet::new(parts, records).address()
-}
-
-/// Returns the steps that restore `parts`.
-pub(crate) fn steps(parts: &[Part], records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
-    let set = RestoreSet::new(parts, records);
-    let mut steps: Vec<PlannedRestoreStep> = download::step(set).into_iter().chain([set.verification()]).collect();
-    if set.archives().any(is_successor) {
-        steps.extend(set.archives().flat_map(successors::steps));
-        steps.extend(set.not_archived());
-    } else {
-        add_cluster_steps(&mut steps, set);
-    }
-
-    for step in &mut steps {
-        let needs: Vec<String> =
-            step.placeholders().map(|(name, meaning)| format!("{meaning}, in place of {name}")).collect();
-        step.needs.extend(needs);
-    }
-    steps
-}
-
 /// Adds the steps that restore Swarm, UCP and the registry. `steps` already holds the download and the verification.
-fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: RestoreSet<'_>) {
+fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_>) {
     steps.extend(set.swarm.into_iter().flat_map(swarm::steps));
     steps.extend(set.ucp.into_iter().flat_map(|ucp| ucp::steps(ucp, set)));
     if set.swarm.is_some() || set.ucp.is_some() {
         // The first step that changes the machine already needs the old manager's address.
         if let Some(step) = steps.iter_mut().find(|step| !step.is_read_only) {
-            let address = set.address().unwrap_or("which no archive states");
-            let hint = format!("to add it, run `ip addr add {}/32 dev INTERFACE`", set.address().unwrap_or("ADDRESS"));
+            let address = set.manager_address().unwrap_or("which no archive states");
+            let hint =
+                format!("to add it, run `ip addr add {}/32 dev INTERFACE`", set.manager_address().unwrap_or("ADDRESS"));
             step.needs.insert(0, format!("a machine with the address of the old manager, {address}; {hint}"));
         }
         steps.push(join_nodes());
     }
 
     steps.extend(match (set.dtr, set.images) {
-        (Some(dtr), _) if msr::is_on_kubernetes(dtr) => msr::steps(set),
+        (Some(metadata), _) if belongs_to_msr_3(metadata) => msr::steps(metadata, set),
         (None, Some(images)) if !belongs_to_dtr(images) => registry::steps(images),
         _ => dtr::steps(set),
     });
@@ -150,17 +136,19 @@ fn join_nodes() -> PlannedRestoreStep {
         is_read_only: true,
         check: Some(
             "after the commands in ~/swarm-join-tokens have run on the other nodes, `docker node ls` shows every node as Ready; remove \
-             those that no longer exist with `docker node rm --force NODE`"
+             workers that no longer exist with `docker node rm --force NODE`"
                 .to_owned(),
         ),
         ..PlannedRestoreStep::default()
     }
 }
 
-impl<'a> RestoreSet<'a> {
-    fn new(parts: &[Part], records: &'a [ArchiveRecord]) -> Self {
+impl<'a> ClusterRestore<'a> {
+    /// Prepares the restore of `parts`.
+    pub fn new(parts: &[Part], records: &'a [ArchiveRecord], target: &'a RestoreTarget) -> Self {
         let archive = |kind| parts.iter().find(|part| part.kind == kind).and_then(|part| records.get(part.archive?));
         Self {
+            target,
             swarm: archive(PartKind::Swarm),
             ucp: archive(PartKind::Ucp),
             dtr: archive(PartKind::Dtr),
@@ -168,22 +156,46 @@ impl<'a> RestoreSet<'a> {
         }
     }
 
-    fn archives(self) -> impl Iterator<Item = &'a ArchiveRecord> {
+    /// Returns the steps of the restore. There are none without archives.
+    pub fn steps(self) -> Vec<PlannedRestoreStep> {
+        if self.archives().next().is_none() {
+            return Vec::new();
+        }
+        let mut steps: Vec<PlannedRestoreStep> =
+            download::step(self).into_iter().chain([self.verification()]).collect();
+        if self.archives().any(is_successor) {
+            steps.extend(self.archives().flat_map(successors::steps));
+            steps.extend(self.not_archived());
+        } else {
+            add_cluster_steps(&mut steps, self);
+        }
+
+        for step in &mut steps {
+            let needs: Vec<String> =
+                step.placeholders().map(|(name, meaning)| format!("{meaning}, in place of {name}")).collect();
+            step.needs.extend(needs);
+        }
+        steps
+    }
+
+    /// Whether the steps install DTR or MSR 2.
+    pub fn installs_dtr(self) -> bool {
+        self.dtr.is_some_and(|dtr| !belongs_to_msr_3(dtr)) && !self.archives().any(is_successor)
+    }
+
+    /// Returns the archives of the registry, and the restore of the other parts.
+    pub fn split_off_registry(self) -> (Vec<&'a ArchiveRecord>, Self) {
+        (self.dtr.into_iter().chain(self.images).collect(), Self { dtr: None, images: None, ..self })
+    }
+
+    /// Returns the archives in the order of the restore.
+    pub fn archives(self) -> impl Iterator<Item = &'a ArchiveRecord> {
         [self.swarm, self.ucp, self.dtr, self.images].into_iter().flatten()
     }
 
-    fn has(self, kind: PartKind) -> bool {
+    /// Whether this part is restored.
+    pub fn has(self, kind: PartKind) -> bool {
         self.archives().any(|archive| archive.part() == Some(kind))
-    }
-
-    /// The address of the first manager, without a port.
-    fn address(self) -> Option<&'a str> {
-        self.swarm.and_then(swarm::address).or_else(|| self.ucp?.captured("address"))
-    }
-
-    /// The URL of UCP on the first manager, quoted.
-    fn ucp_url(self) -> String {
-        shell_quoted(&format!("https://{}", self.address().unwrap_or("UCP_ADDRESS")))
     }
 
     /// Returns the step that verifies the archives again on the target machine. A restore from a damaged archive would
@@ -286,6 +298,11 @@ impl<'a> RestoreSet<'a> {
     }
 }
 
+/// Returns a command that ends the step with `message` if `condition` holds.
+fn stop_if(condition: &str, message: &str) -> String {
+    format!("if {condition}; then\n  echo '{message}' >&2; exit 1\nfi")
+}
+
 /// Parses the major and minor version. An unknown number becomes `u32::MAX`, so that it compares as the newest release.
 fn release(version: Option<&str>) -> (u32, u32) {
     let mut numbers = version.unwrap_or_default().split('.').map(|number| number.parse().unwrap_or(u32::MAX));
@@ -308,7 +325,7 @@ mod tests {
         };
         let part = Part { kind: PartKind::Ucp, status: PartStatus::Present, archive: Some(0) };
 
-        let steps = steps(&[part], &[record]);
+        let steps = ClusterRestore::new(&[part], &[record], &RestoreTarget::default()).steps();
         let download = steps.first().unwrap();
         assert!(download.needs.iter().any(|need| need.contains("STORAGE_ACCOUNT")), "{download:?}");
     }

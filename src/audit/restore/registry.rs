@@ -3,14 +3,18 @@
 //! DTR (Docker Trusted Registry) needs a database, its metadata, besides the images. A *plain* registry needs only the
 //! images.
 
-use veritar_core::base_name_str;
 use veritar_verify::document::ArchiveRecord;
 
+use super::PlannedRestoreStep;
 use super::archive::RestorePath;
-use super::{PlannedRestoreStep, dtr};
+use super::storage::{recorded_path, storage_member, unpack_images};
+use super::target::assumed;
 use crate::assessment::PartKind;
 use crate::record::AuditedArchive as _;
-use crate::registries::belongs_to_dtr;
+use crate::registries::{archived_volume, belongs_to_dtr, belongs_to_msr_3};
+
+/// The storage directory in the official image of the registry.
+const DEFAULT_DIRECTORY: &str = "/var/lib/registry";
 
 /// Returns whether the archive holds images that a registry can serve without DTR.
 ///
@@ -18,12 +22,17 @@ use crate::registries::belongs_to_dtr;
 /// DTR server, or if it names its layers by ID instead of by digest.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
     let has_ids = archive.rules.iter().any(|rules| rules.id == "dtr-images-id");
-    archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !has_ids
+    archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !belongs_to_msr_3(archive) && !has_ids
 }
 
 pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
-    let storage = storage(images);
-    let mut steps = vec![dtr::unpack_images(images, dtr::storage_member(images), &storage.with_suffix("/docker"))];
+    let stated = storage(images);
+    let assumption = stated.is_none().then(|| assumed(&format!("a registry that uses {DEFAULT_DIRECTORY}")));
+    let storage = stated.unwrap_or_else(|| RestorePath::at(DEFAULT_DIRECTORY));
+    let mut unpack = unpack_images(images, storage_member(images), &storage.with_suffix("/docker"));
+    unpack.needs.extend(assumption);
+
+    let mut steps = vec![unpack];
     if is_plain(images) {
         steps.push(check(&storage));
     }
@@ -31,21 +40,16 @@ pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
 }
 
 /// Returns the directory that the images were backed up from.
-fn storage(images: &ArchiveRecord) -> RestorePath {
+fn storage(images: &ArchiveRecord) -> Option<RestorePath> {
     // The images come from a PersistentVolumeClaim of Kubernetes. A new claim gets a different directory, so the user
     // has to supply it.
     if images.recorded("claim").is_some() {
-        return RestorePath::at("IMAGE_VOLUME");
+        return Some(RestorePath::at("IMAGE_VOLUME"));
     }
 
-    // A Docker volume keeps its content in `VOLUME/_data`.
-    let volume = dtr::storage_member(images).strip_suffix("/_data/docker").map(base_name_str);
-    // `veritar backup` records the directory for display. Backslashes show that it was escaped, so it is not the real
-    // path.
-    let directory = images.recorded("directory").filter(|path| path.starts_with('/') && !path.contains('\\'));
-    match (volume, directory) {
-        (Some(volume), _) => RestorePath::in_data_root(&format!("/volumes/{volume}/_data")),
-        (None, directory) => RestorePath::at(directory.unwrap_or("/var/lib/registry")),
+    match archived_volume(images) {
+        Some(volume) => Some(RestorePath::in_data_root(&format!("/volumes/{volume}/_data"))),
+        None => recorded_path(images, "directory").map(RestorePath::at),
     }
 }
 

@@ -3,6 +3,7 @@
 //! The backup is a copy of the directory `swarm` in Docker's *data root*, which is usually `/var/lib/docker`. Values
 //! such as the manager's address were *captured* from the archive during its verification.
 
+use veritar_backup::SWARM_LOCK;
 use veritar_core::shell_quoted;
 use veritar_verify::document::ArchiveRecord;
 
@@ -34,8 +35,19 @@ pub(super) fn address(archive: &ArchiveRecord) -> Option<&str> {
     Some(host)
 }
 
-pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 2] {
-    [unpack(archive), start(archive)]
+pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 3] {
+    [unpack(archive), start(archive), remove_old_managers(archive)]
+}
+
+/// Returns a command that succeeds if the engine is the node with this ID.
+fn is_node(id: &str) -> String {
+    format!("test \"$(docker info --format '{{{{.Swarm.NodeID}}}}')\" = {}", shell_quoted(id))
+}
+
+/// Returns the command that ends a step on any engine but the restored manager, if the archive states its ID.
+pub(super) fn require_restored_manager(archive: &ArchiveRecord) -> Option<String> {
+    let is_restored = is_node(archive.captured("node")?);
+    Some(format!("{is_restored} || {{ echo 'this is not the restored manager' >&2; exit 1; }}"))
 }
 
 /// Returns the path of the Swarm directory inside the archive, such as `var/lib/docker/swarm`. It is the parent of the
@@ -109,13 +121,15 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
     match node {
         // If an earlier attempt was interrupted, the Swarm may already be restored.
         Some(node) => {
-            let is_restored =
-                format!("test \"$(docker info --format '{{{{.Swarm.NodeID}}}}')\" = {}", shell_quoted(node));
+            let is_restored = is_node(node);
             commands.push(format!("{is_restored} || {init}"));
             commands.push(format!("{is_restored} || {{ echo 'this is a new, empty Swarm' >&2; exit 1; }}"));
         }
         None => commands.push(init),
     }
+    // `veritar backup` held this lock while it wrote the archive.
+    commands
+        .push(format!("if docker config inspect {SWARM_LOCK} &> /dev/null; then docker config rm {SWARM_LOCK}; fi"));
     PlannedRestoreStep {
         action: "Start Docker as the first manager of the new cluster".to_owned(),
         warning: Some(
@@ -127,6 +141,26 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
             "`docker info --format '{{{{.Swarm.NodeID}}}}'` prints {}; any other ID means a new, empty Swarm",
             node.unwrap_or("the ID of the old manager")
         )),
+        ..PlannedRestoreStep::default()
+    }
+}
+
+/// Returns the step that removes the managers that `--force-new-cluster` has excluded. They keep their role, but have
+/// no manager status, which tells them from any that have joined since. Workers remain, because they can reconnect.
+fn remove_old_managers(archive: &ArchiveRecord) -> PlannedRestoreStep {
+    let mut commands = Vec::from_iter(require_restored_manager(archive));
+    commands.extend(
+        [
+            "old=$(docker node ls --filter role=manager --format '{{if not .ManagerStatus}}{{.ID}}{{end}}')",
+            r#"for node in $old; do docker node rm --force "$node"; done"#,
+        ]
+        .map(str::to_owned),
+    );
+    PlannedRestoreStep {
+        action: "Remove the other managers of the old cluster".to_owned(),
+        warning: Some("deletes these nodes and their labels from the Swarm; their machines can join it as new nodes"),
+        commands,
+        check: Some("`docker node ls --filter role=manager` lists only this node".to_owned()),
         ..PlannedRestoreStep::default()
     }
 }
@@ -143,7 +177,7 @@ pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
         commands.push(keep_private("docker swarm unlock-key --quiet", "swarm-unlock-key"));
     }
     PlannedRestoreStep {
-        action: "When everything is running, clean up and back up the new cluster".to_owned(),
+        action: "When everything is running, clean up on the first manager, and back up the new cluster".to_owned(),
         warning: Some("deletes the Swarm directory that this machine had before"),
         commands,
         check: is_locked(archive).then(|| {

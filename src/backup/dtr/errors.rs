@@ -26,7 +26,7 @@ const KNOWN_ERRORS: &[KnownError] = &[
 const LOGIN_FAILED: &str = "UCP rejected the login; check the user name and password, and that the user is an \
                             administrator";
 const UNREACHABLE: &str = "UCP is unreachable; check the URL, and that UCP is running";
-const NO_REPLICA: &str = "this UCP has no such replica; give the ID at the end of the container name dtr-rethink-…";
+const NO_REPLICA: &str = "this UCP has no such replica; give the ID at the end of the container name dtr-rethinkdb-…";
 
 /// Converts the error, and adds an explanation and advice if stderr shows a known cause.
 pub(super) fn explain(mut error: CommandError) -> BackupError {

@@ -11,12 +11,13 @@
 //! backed up by [`images`](super::images).
 
 mod errors;
+pub(crate) mod replica;
 mod ucp_ca;
 
 use std::ffi::OsString;
 use std::io::Write;
 
-use veritar_core::{Secret, base_name_str, escaped_path, escaped_short};
+use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_verify::document::Receipt;
 
 use crate::client::logged_errors;
@@ -25,8 +26,11 @@ use crate::docker::{self, Container, ContainerScope, Version, container_names};
 use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product_image::ProductImage;
 use crate::publish::{History, Target};
 use crate::run::{Command, CommandFailure};
+use crate::volume::mount_facts;
+use replica::{container_of, mounted_storage, port_facts, registry_version, replicas, validate_replica_id};
 use ucp_ca::UcpCa;
 
 pub use ucp_ca::UcpTrust;
@@ -35,12 +39,6 @@ const BACKUP_ACTION: &str = "run DTR's backup command";
 
 /// The environment variable that the backup command reads the password from.
 const PASSWORD_VARIABLE: &str = "UCP_PASSWORD";
-
-/// The number of hexadecimal digits in a replica ID.
-const REPLICA_ID_DIGITS: usize = 12;
-
-/// The first version whose public image is `mirantis/dtr` instead of `docker/dtr`.
-const FIRST_MIRANTIS_VERSION: (u32, u32, u32) = (2, 8, 0);
 
 /// Options for a backup of DTR's metadata.
 #[derive(Debug, Clone)]
@@ -126,14 +124,10 @@ impl Dtr {
             return Ok(replica.clone());
         }
 
-        // Each replica has a container with its database, RethinkDB.
-        let mut replicas: Vec<&str> = containers.iter().filter_map(|name| replica_of(name, "dtr-rethink-")).collect();
-        replicas.sort_unstable();
-        replicas.dedup();
-        match (replicas.as_slice(), earlier.map(|earlier| earlier.fact("replica"))) {
+        match (replicas(containers).as_slice(), earlier.map(|earlier| earlier.fact("replica"))) {
             ([only], _) => Ok((*only).to_owned()),
             ([], _) => Err(BackupError::Usage(
-                "no container dtr-rethink-… is running on this engine; run veritar on a node with a DTR \
+                "no container dtr-rethinkdb-… is running on this engine; run veritar on a node with a DTR \
                  replica, or set --replica, --image and --dtr-version"
                     .to_owned(),
             )),
@@ -149,15 +143,12 @@ impl Dtr {
     /// Determines the image and the version from the options and the running replica.
     fn identify(
         &self,
-        containers: &[String],
+        registry: Option<&Container>,
         replica: &str,
-        context: &BackupContext,
         warnings: &mut Vec<String>,
     ) -> Result<(String, Version), BackupError> {
         let given_version = Version::from_option(self.options.version.as_deref())?;
-        let registry = containers.iter().find(|name| replica_of(name, "dtr-registry-") == Some(replica));
-        let registry = registry.map(|name| Container::inspect(&self.options.docker, name, context)).transpose()?;
-        let running_version = registry.as_ref().and_then(registry_version);
+        let running_version = registry.and_then(registry_version);
         let version = Version::choose("DTR", given_version, running_version, warnings).ok_or_else(|| {
             BackupError::Usage(format!(
                 "the version of DTR is unknown, because no container dtr-registry-{replica} with a version is \
@@ -167,7 +158,7 @@ impl Dtr {
         })?;
 
         let image = self.options.image.as_deref();
-        let image = docker::choose_image("dtr", image, registry.as_ref(), &version, FIRST_MIRANTIS_VERSION, warnings)?;
+        let image = ProductImage::Dtr.choose(image, registry, &version, warnings)?;
         Ok((image, version))
     }
 
@@ -175,8 +166,7 @@ impl Dtr {
     fn check_version(&self, version: &Version, warnings: &mut Vec<String>) -> Result<(), BackupError> {
         if version.is_at_least((3, 0, 0)) {
             return Err(BackupError::Usage(format!(
-                "MSR {version} runs in Kubernetes and has a different backup command; use `veritar backup \
-                 msr`"
+                "MSR {version} has a different backup command; use `veritar backup msr`"
             )));
         }
         if self.options.ignore_scan_data && !version.is_at_least((2, 9, 18)) {
@@ -263,9 +253,11 @@ impl Product for Dtr {
         let last_backup = self.last_backup()?;
         let containers = container_names(docker, "dtr-", ContainerScope::Running, context)?;
         let replica = self.choose_replica(&containers, last_backup.as_ref())?;
+        let registry = container_of(&containers, "registry", &replica);
+        let registry = registry.map(|name| Container::inspect(docker, name, context)).transpose()?;
 
         let mut warnings = Vec::new();
-        let (image, version) = self.identify(&containers, &replica, context, &mut warnings)?;
+        let (image, version) = self.identify(registry.as_ref(), &replica, &mut warnings)?;
         self.check_version(&version, &mut warnings)?;
         warnings.extend(ca.as_ref().and_then(UcpCa::warning));
         if let Some(last) = last_backup.filter(|last| last.fact("replica") != replica) {
@@ -284,6 +276,11 @@ impl Product for Dtr {
             ("ucp-url", self.ucp_address()),
         ];
         facts.extend(ca.as_ref().map(|ca| ("ucp-ca-sha256", ca.fingerprints())));
+        // DTR's restore is a new installation, which must be given the ports and the storage again.
+        facts.extend(port_facts(docker, &containers, &replica, context)?);
+        if let Some(storage) = registry.and_then(|registry| mounted_storage(&registry, &replica)) {
+            facts.extend(mount_facts(docker, &storage, context)?);
+        }
 
         let inspection = Inspection {
             name: archive_name(&[self.name(), version.as_str(), &replica], context),
@@ -346,31 +343,4 @@ fn is_valid_ucp_url(url: &str) -> bool {
 fn is_valid_username(name: &str) -> bool {
     let looks_like_option = name.starts_with('-');
     !name.is_empty() && !looks_like_option && !name.chars().any(char::is_control)
-}
-
-/// Returns the DTR version from the environment of a registry container, or else from the tag of its image.
-pub(crate) fn registry_version(registry: &Container) -> Option<Version> {
-    let variable = registry.env("DTR_VERSION").and_then(Version::parse);
-    variable.or_else(|| registry.image_tag().and_then(Version::parse))
-}
-
-/// Returns the replica ID from a container name of the form `prefix` followed by the ID.
-fn replica_of<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
-    // If the Docker client is connected to UCP instead of an engine, container names begin with `NODE/`.
-    let name = base_name_str(name);
-    name.strip_prefix(prefix).filter(|id| is_replica_id(id))
-}
-
-pub(crate) fn is_replica_id(text: &str) -> bool {
-    text.len() == REPLICA_ID_DIGITS && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
-}
-
-pub(crate) fn validate_replica_id(id: &str) -> Result<(), BackupError> {
-    if is_replica_id(id) {
-        return Ok(());
-    }
-    Err(BackupError::Usage(format!(
-        "invalid replica ID {}; give the 12 hexadecimal digits at the end of the container name dtr-rethink-…",
-        escaped_short(id.as_bytes())
-    )))
 }

@@ -21,11 +21,11 @@
 //! If a link or manifest is being written, veritar waits until it is complete. Deletions and garbage collection must
 //! not run during the backup.
 
+mod engine;
 mod layout;
-mod volume;
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use veritar_archive::{ChangedFile, FileChange, PackOptions, estimate_size, pack};
 use veritar_core::{escaped, escaped_path, escaped_short};
@@ -37,6 +37,7 @@ use crate::naming::{archive_name, hostname};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
 use crate::run::Command;
+use crate::volume::validate_volume;
 
 /// The maximum number of paths in one warning.
 const MAX_LISTED_PATHS: usize = 3;
@@ -57,7 +58,7 @@ pub enum ImageSource {
     Volume {
         /// The `docker` client with options that every call needs.
         docker: Command,
-        /// The name of the volume. The default is the volume of the replica.
+        /// The name of the volume. The default is the storage that the registry has mounted.
         volume: Option<String>,
         /// The ID of the DTR replica, which has 12 hexadecimal digits. The default is the replica on this node.
         replica: Option<String>,
@@ -113,18 +114,16 @@ impl Images {
     fn find_storage(&self, context: &BackupContext) -> Result<Storage, BackupError> {
         match &self.options.source {
             ImageSource::Volume { docker, volume, replica } => {
-                volume::find(docker, volume.as_deref(), replica.as_deref(), context)
+                engine::find(docker, volume.as_deref(), replica.as_deref(), context)
             }
             ImageSource::Directory { path, volume } => {
                 if let Some(volume) = volume {
-                    volume::validate_volume(volume)?;
+                    validate_volume(volume)?;
                 }
 
-                // The name of the series must not depend on how the user spelled the path.
-                let real_path = path.canonicalize().unwrap_or_else(|_| path.clone());
                 let series = match volume {
-                    Some(volume) => volume::series_name(volume),
-                    None => format!("{}{}", hostname(), escaped_path(&real_path)),
+                    Some(volume) => engine::series_name(volume),
+                    None => directory_series(path),
                 };
                 let owner = volume.clone().unwrap_or_else(hostname);
                 // The receipt needs an absolute path, because a restore puts the images back there.
@@ -261,6 +260,12 @@ impl Product for Images {
         }
         Ok(ProductReport { facts: vec![("members", packed.members.to_string())], warnings })
     }
+}
+
+/// Returns the name of the series for backups of a directory. It does not depend on how the path is spelled.
+fn directory_series(path: &Path) -> String {
+    let real_path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    format!("{}{}", hostname(), escaped_path(&real_path))
 }
 
 /// Returns whether a file belongs to an unfinished upload.

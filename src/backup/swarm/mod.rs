@@ -46,6 +46,7 @@ use quorum::{Managers, SwarmLock, lock_command};
 use restart::{RestartPlan, check_command, check_configuration, unlock_command};
 
 pub use downtime::run_restart_helper;
+pub use quorum::SWARM_LOCK;
 
 /// The size of the write buffer, which is needed because most members are small.
 const BUFFER_BYTES: usize = 1 << 20;

@@ -2,8 +2,8 @@
 //! a time, and only if the others still form a quorum.
 //!
 //! Managers often start their backups in the same minute, so they take turns with a lock. The lock is a Docker config
-//! object, because a swarm allows only one config with a given name. The config ends up in the archive, where it does
-//! no harm.
+//! object, because a swarm allows only one config with a given name. The config ends up in the archive, so the restore
+//! steps remove it.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use crate::error::BackupError;
 use crate::run::Command;
 
 /// The name of the config that serves as the lock.
-const LOCK: &str = "veritar-backup";
+pub const SWARM_LOCK: &str = "veritar-backup";
 
 /// The label that stores the ID of the node that holds the lock.
 const NODE_LABEL: &str = "veritar.node";
@@ -46,7 +46,11 @@ struct ManagerStatus {
 
 impl Managers {
     pub(super) fn query(docker: &Command, context: &BackupContext) -> Result<Self, BackupError> {
-        inspect_all("list the managers", docker, "node", "role=manager", context).map(Self)
+        let mut managers: Vec<Manager> = inspect_all("list the managers", docker, "node", "role=manager", context)?;
+        // After `swarm init --force-new-cluster`, the old managers keep their role. They have no status, because they
+        // are no longer members of the Raft group, and so they do not count for the quorum.
+        managers.retain(|manager| manager.manager_status.is_some());
+        Ok(Self(managers))
     }
 
     /// Queries the managers. Returns `None` if the swarm has lost its quorum and `allow_quorum_loss` is set.
@@ -185,7 +189,7 @@ impl SwarmLock {
             }
         }
         Err(BackupError::Refused(format!(
-            "other managers keep taking the backup lock of the swarm; check `docker config inspect {LOCK}`"
+            "other managers keep taking the backup lock of the swarm; check `docker config inspect {SWARM_LOCK}`"
         )))
     }
 
@@ -227,11 +231,11 @@ impl Drop for SwarmLock {
 /// Returns the command that creates the lock. A config must not be empty, so the host name is used as its content.
 pub(super) fn lock_command(docker: &Command, node_id: &str) -> Command {
     let label = format!("{NODE_LABEL}={node_id}");
-    docker.clone().args(["config", "create", "--label", &label, LOCK, "/proc/sys/kernel/hostname"])
+    docker.clone().args(["config", "create", "--label", &label, SWARM_LOCK, "/proc/sys/kernel/hostname"])
 }
 
 fn lock_filter() -> String {
-    format!("name={LOCK}")
+    format!("name={SWARM_LOCK}")
 }
 
 fn list(docker: &Command, kind: &str, filter: &str) -> Command {
@@ -244,7 +248,7 @@ fn find_lock(docker: &Command, context: &BackupContext) -> Result<Option<LockCon
     // The query is retried once, because the lock may have been released between its two commands.
     let configs = find().or_else(|_| find())?;
     // The filter also selects longer names.
-    Ok(configs.into_iter().find(|config| config.spec.name == LOCK))
+    Ok(configs.into_iter().find(|config| config.spec.name == SWARM_LOCK))
 }
 
 /// Returns the descriptions of all objects of a kind that match `filter`. This takes two commands, because old clients

@@ -88,6 +88,9 @@ mod tests {
             let BackupError::Refused(message) = explained(stderr, output_dir) else { panic!("{stderr}") };
             assert!(message.contains(next_step), "{message}");
         }
+        let after_pull = "Unable to find image 'docker/ucp:3.2.4' locally\nlevel=fatal msg=\"etcd is unhealthy\"";
+        assert!(matches!(explained(after_pull, None), BackupError::Command(_)));
+        assert!(explained("another backup ended\nthe disk is full", None).to_string().contains("the disk is full"));
         assert!(matches!(explained("open /data: permission denied", None), BackupError::Command(_)));
         assert!(matches!(explained("panic: nil", Some("/srv")), BackupError::Command(_)));
     }

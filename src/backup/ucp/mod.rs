@@ -25,6 +25,7 @@ use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
 use crate::product_file;
+use crate::product_image::ProductImage;
 use crate::run::{Command, CommandFailure};
 use encryption::EncryptedOutput;
 use output_dir::{OutputDir, OutputFile};
@@ -45,9 +46,6 @@ const FIRST_WITH_NO_PASSPHRASE: (u32, u32, u32) = (3, 1, 0);
 
 /// The first version that supports `--file`, needs no instance ID, and keeps running during a backup.
 const FIRST_WITH_LIVE_BACKUP: (u32, u32, u32) = (3, 2, 0);
-
-/// The first version whose public image is `mirantis/ucp` instead of `docker/ucp`.
-const FIRST_MIRANTIS_VERSION: (u32, u32, u32) = (3, 3, 0);
 
 /// The maximum length of an instance ID, which identifies one installation of UCP.
 const MAX_ID_BYTES: usize = 128;
@@ -154,14 +152,7 @@ impl Ucp {
                 docker.describe()
             ))
         })?;
-        let image = docker::choose_image(
-            "ucp",
-            image.as_deref(),
-            container.as_ref(),
-            &version,
-            FIRST_MIRANTIS_VERSION,
-            warnings,
-        )?;
+        let image = ProductImage::Ucp.choose(image.as_deref(), container.as_ref(), &version, warnings)?;
 
         let label = container.as_ref().and_then(|container| container.label("com.docker.ucp.InstanceID"));
         let id = id.as_deref().or(label);

@@ -13,6 +13,7 @@ pub(crate) mod help;
 pub(crate) mod inputs;
 pub(crate) mod keep;
 pub(crate) mod options;
+pub(crate) mod orchestrator;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 pub(crate) mod typing_errors;

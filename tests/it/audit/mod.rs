@@ -12,3 +12,4 @@ mod restore_extraction;
 mod restore_registry;
 mod sets;
 pub mod shared;
+mod vendor;

@@ -253,13 +253,17 @@ fn commands_are_those_of_the_version() {
         ("ucp-3.1.tar.gz", None, &["docker/ucp:3.1", "restore"][..]),
         ("ucp-mke-3.8.2.tar.gz", None, &["mirantis/ucp:3.8.2 restore"]),
         ("dtr-2.5.3-metadata.tar.gz", None, &["docker/dtr:2.5.3 restore", "--replica-id REPLICA_ID"]),
-        ("dtr-2.5.3-metadata.tar.gz", Some("images.tar"), &["--nfs-storage-url nfs://"]),
+        ("dtr-2.5.3-metadata.tar.gz", Some("images.tar"), &["--dtr-storage-volume dtr-images"]),
         (
             "dtr-2.9.4-metadata.tar",
             Some("images.tar"),
             &["mirantis/dtr:2.9.4 restore", "--dtr-storage-volume dtr-images"],
         ),
-        ("msr-3.1.5-metadata.tar.gz", None, &["kubectl exec -i deployment/msr-api -- msr restore -"]),
+        (
+            "msr-3.1.5-metadata.tar.gz",
+            None,
+            &["MSR_NAMESPACE exec -i deployment/MSR_INSTALLATION-api -- msr restore -"],
+        ),
     ] {
         fs::copy(corpus().join("good").join(archive), folder.path().join(archive)).unwrap();
         let part = if archive.starts_with("ucp") { "ucp" } else { "dtr" };

@@ -61,7 +61,7 @@ impl Machine {
     fn add_dtr(docker: &mut FakeProgram, trust: &[&str], script: &str) {
         docker.on_print(
             &["container", "ls", "--filter", "name=dtr-", "--format", "{{.Names}}"],
-            "dtr-registry-5eb9459a7832\ndtr-rethink-5eb9459a7832\n",
+            "dtr-registry-5eb9459a7832\ndtr-rethinkdb-5eb9459a7832\n",
         );
         docker.on_print(
             &["container", "inspect", "dtr-registry-5eb9459a7832"],

@@ -41,7 +41,7 @@ fn inspect(program: &mut FakeProgram, container: &str, image: &str, version: &st
 /// A node with one replica of MSR 2.9.4.
 fn msr_node() -> FakeProgram {
     let mut program = FakeProgram::new("docker");
-    names(&mut program, "dtr-nginx-5eb9459a7832\ndtr-registry-5eb9459a7832\ndtr-rethink-5eb9459a7832\n");
+    names(&mut program, "dtr-nginx-5eb9459a7832\ndtr-registry-5eb9459a7832\ndtr-rethinkdb-5eb9459a7832\n");
     inspect(&mut program, "dtr-registry-5eb9459a7832", "mirantis/dtr-registry:2.9.4", "2.9.4");
     program
 }
@@ -106,7 +106,7 @@ fn the_running_replica_gives_image_and_version() {
 fn options_are_passed_if_the_version_supports_them() {
     let (mut docker, fixture) = (FakeProgram::new("docker"), Fixture::new());
     // Through a UCP client bundle, names begin with the node.
-    names(&mut docker, "node-2/dtr-rethink-5eb9459a7832\nnode-2/dtr-registry-5eb9459a7832\n");
+    names(&mut docker, "node-2/dtr-rethinkdb-5eb9459a7832\nnode-2/dtr-registry-5eb9459a7832\n");
     inspect(&mut docker, "node-2/dtr-registry-5eb9459a7832", "r.example:5000/m/dtr-registry:2.9.18", "2.9.18");
     let wanted = backup_arguments(
         "r.example:5000/m/dtr:2.9.18",
@@ -235,7 +235,7 @@ fn a_different_replica_than_last_time_is_reported() {
     assert_eq!((error_text(&backup).as_str(), backup.receipt.warnings.len()), ("", 0));
     // Two replicas: the last one is used again.
     let mut both = FakeProgram::new("docker");
-    names(&mut both, "dtr-rethink-0123456789ab\ndtr-rethink-5eb9459a7832\ndtr-registry-5eb9459a7832\n");
+    names(&mut both, "dtr-rethinkdb-0123456789ab\ndtr-rethinkdb-5eb9459a7832\ndtr-registry-5eb9459a7832\n");
     inspect(&mut both, "dtr-registry-5eb9459a7832", "mirantis/dtr-registry:2.9.4", "2.9.4");
     both.on(&backup_arguments("mirantis/dtr:2.9.4", REPLICA, &trust(), &[]), &script);
     let backup = fixture
@@ -246,7 +246,7 @@ fn a_different_replica_than_last_time_is_reported() {
     assert!(message.contains("0123456789ab, 5eb9459a7832"), "{message}");
     // Another replica: the archive is published, with a warning.
     let mut other = FakeProgram::new("docker");
-    names(&mut other, "dtr-rethink-0123456789ab\ndtr-registry-0123456789ab\n");
+    names(&mut other, "dtr-rethinkdb-0123456789ab\ndtr-registry-0123456789ab\n");
     inspect(&mut other, "dtr-registry-0123456789ab", "mirantis/dtr-registry:2.9.4", "2.9.4");
     other.on(&backup_arguments("mirantis/dtr:2.9.4", OTHER, &trust(), &[]), &script);
     let backup = fixture

@@ -155,7 +155,7 @@ fn backups_run_in_real_containers() {
     for (name, image, more) in [
         ("ucp-proxy", "mirantis/ucp-agent:3.4.5", ["--label", "com.docker.ucp.version=3.4.5"]),
         ("dtr-registry-5eb9459a7832", "mirantis/dtr-registry:2.9.4", ["--env", "DTR_VERSION=2.9.4"]),
-        ("dtr-rethink-5eb9459a7832", "mirantis/dtr-registry:2.9.4", ["--env", "HIDDEN=1"]),
+        ("dtr-rethinkdb-5eb9459a7832", "mirantis/dtr-registry:2.9.4", ["--env", "HIDDEN=1"]),
     ] {
         let words =
             [&["run", "--detach", "--name", name], &more[..], &["--entrypoint", "/bin/sleep", image, "10000"]].concat();

@@ -262,7 +262,8 @@ fn failures_publish_no_archive() {
         ),
         (
             "no image",
-            "echo \"Unable to find image 'mirantis/ucp:3.4.5' locally\" >&2; exit 125".to_owned(),
+            "echo \"Unable to find image 'mirantis/ucp:3.4.5' locally\" >&2
+            echo 'docker: Error response from daemon: Get https://r.example/v2/: no such host.' >&2; exit 125".to_owned(),
             "docker image load",
         ),
     ] {

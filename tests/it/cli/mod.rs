@@ -9,6 +9,7 @@ mod diff;
 mod diff_directory;
 mod find;
 mod job;
+mod site;
 mod many;
 mod names;
 mod outputs;

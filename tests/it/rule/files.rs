@@ -847,7 +847,7 @@ fn images_without_a_blob_or_with_a_short_link_fail() {
         .into_iter()
         .map(|member| Member { path: [b"var/lib/docker/volumes/", &member.path[..]].concat(), ..member })
         .collect();
-    assert_eq!(above_info(&auto(&nested)).iter().map(|(id, ..)| *id).collect::<Vec<_>>(), ["rule/forbidden"]);
+    assert_eq!(above_info(&auto(&nested)), []);
 }
 
 #[test]

@@ -23,7 +23,7 @@ const EXAMPLES: &str = r"Examples:
 pub(super) struct ImagesArgs {
     /// Docker volume that contains the images
     ///
-    /// The default is the volume of the DTR replica.
+    /// The default is the volume or directory that DTR, or MSR 3 on Swarm, has mounted as its storage.
     #[arg(long, value_name = "NAME")]
     volume: Option<String>,
     /// ID of the DTR replica (12 hexadecimal digits)

@@ -1,24 +1,63 @@
 //! Checks whether a cluster can be restored on this machine.
 //!
 //! The machine needs the IP address of the old manager. It must also have nothing to lose, because the restore stops
-//! its engine and replaces its Swarm.
+//! its engine and replaces its Swarm. DTR needs two free ports.
 
 use std::io;
-use std::net::{IpAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 use std::process::Command;
 
 use serde_json::Value;
-use veritar_audit::{BackupSet, PartKind};
+use veritar_audit::{ClusterRestore, DtrPorts, PartKind, RestoreTarget};
 use veritar_core::escaped_message;
-use veritar_verify::document::ArchiveRecord;
 
 /// Checks this machine and its engine. The error says what is missing, or what a restore would destroy.
-pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), String> {
-    // Parts are ordered as they are restored, so this comparison matches Swarm and UCP.
-    let replaces_cluster = set.to_restore.iter().any(|part| part.kind <= PartKind::Ucp);
-    if !replaces_cluster {
-        return Ok(());
+pub(super) fn check(restore: ClusterRestore<'_>, target: &RestoreTarget) -> Result<(), String> {
+    if restore.has(PartKind::Swarm) || restore.has(PartKind::Ucp) {
+        check_engine()?;
+        check_address(restore.manager_address())?;
     }
+    if restore.installs_dtr() && target.dtr_node.is_none() {
+        check_ports(restore.dtr_ports())?;
+    }
+    Ok(())
+}
+
+/// Whether the engine of this machine has this name as a node.
+pub(super) fn is_named(node: &str) -> bool {
+    docker_output(&["info", "--format", "{{.Name}}"]).trim() == node
+}
+
+/// Returns the output of a query, which is empty if the query fails.
+fn docker_output(arguments: &[&str]) -> String {
+    let output = Command::new("docker").args(arguments).output();
+    output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+}
+
+/// Checks that only an old replica of DTR uses the ports, if anything does. The steps remove that replica.
+fn check_ports(ports: DtrPorts) -> Result<(), String> {
+    let containers = docker_output(&["container", "ls", "--format", "{{.Names}} {{.Ports}}"]);
+    for (port, option) in [(ports.https, "--dtr-https-port"), (ports.http, "--dtr-http-port")] {
+        let publisher = containers.lines().find(|line| line.contains(&format!(":{port}->")));
+        let is_bound = || {
+            TcpListener::bind((Ipv4Addr::UNSPECIFIED, port))
+                .is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+        };
+        let user = match publisher.and_then(|line| line.split(' ').next()) {
+            Some(name) if !name.starts_with("dtr-") => format!("the container {}", escaped_message(name)),
+            None if is_bound() => "another program".to_owned(),
+            _ => continue,
+        };
+        return Err(format!(
+            "DTR needs port {port}, but {user} uses it on this machine; choose another port with {option}, or another \
+             node with --dtr-node"
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that the engine answers, and has neither a Swarm nor running containers.
+fn check_engine() -> Result<(), String> {
     let output = Command::new("docker").args(["info", "--format", "{{json .}}"]).output();
     let output = output.map_err(|error| format!("failed to run `docker` ({error}); install Docker Engine first"))?;
     let info: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
@@ -43,7 +82,7 @@ pub(super) fn check(set: &BackupSet, records: &[ArchiveRecord]) -> Result<(), St
             "the restore would stop the running containers on this machine ({count} in all); stop them first, or use \
              another machine"
         )),
-        _ => check_address(set.manager_address(records)),
+        _ => Ok(()),
     }
 }
 

@@ -8,8 +8,10 @@
 mod host;
 mod plan;
 mod shell;
+mod target;
 mod terminal;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -17,8 +19,8 @@ use std::path::PathBuf;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, PartKind, Readiness, add_receipts, audit,
-    without_rejected, write_audit_with, write_restore_losses, write_restore_step,
+    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, ClusterRestore, PartKind, Readiness,
+    add_receipts, audit, without_rejected, write_audit_with, write_restore_losses, write_restore_step,
 };
 use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
@@ -35,7 +37,8 @@ use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use plan::{Plan, PlannedStep};
+use plan::{Handover, Plan, PlannedStep};
+use target::TargetArgs;
 use terminal::Answer;
 
 const EXAMPLES: &str = "\
@@ -46,7 +49,7 @@ Examples:
   veritar restore --passphrase-file pw
 
 Exit codes: 0 if all steps are done, 1 if a step failed or the restore was
-refused, 3 if you stopped the restore or no usable backup was found.";
+refused, 3 if the restore is not finished or no usable backup was found.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
@@ -78,6 +81,8 @@ pub(crate) struct RestoreArgs {
     /// for a restore.
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    target: TargetArgs,
     #[command(flatten)]
     pub(crate) checks: CheckArgs,
     #[command(flatten)]
@@ -113,10 +118,11 @@ pub(crate) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
 
     plan.link_secrets(directory, &args.reading.keys)?;
     plan.check_archives()?;
+    let mut answers = BTreeMap::new();
     while let Some(index) = plan.steps.iter().position(|step| step.done.is_none()) {
         let number = index + 1;
         let Some(step) = plan.steps.get_mut(index) else { break };
-        if let ControlFlow::Break(exit) = perform(step, number, args)? {
+        if let ControlFlow::Break(exit) = perform(step, number, &mut answers, args)? {
             // The failure may mean that a skipped step was needed after all, so those steps are offered again.
             if exit == Exit::Fail {
                 for step in plan.steps.iter_mut().filter(|step| step.is_skipped) {
@@ -133,6 +139,10 @@ pub(crate) fn run(args: &RestoreArgs) -> Result<Exit, CliError> {
         plan.check_archives()?;
     }
     plan.remove(directory);
+    if let Some(handover) = &plan.handover {
+        output::print_report(|out| write_handover(out, handover));
+        return Ok(Exit::Inconclusive);
+    }
     output::print_message("All steps are done.");
     Ok(Exit::Pass)
 }
@@ -166,8 +176,7 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
         }
     };
 
-    let plan = Plan::new(set, &records);
-    if plan.steps.is_empty() {
+    if set.to_restore.is_empty() {
         print_audit(&audited, &records);
         let (message, exit) = match set.verdict {
             Readiness::Undecided => {
@@ -179,8 +188,20 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
         return Ok(ControlFlow::Break(exit));
     }
 
+    let target = args.target.to_target();
+    let mut restore = ClusterRestore::new(&set.to_restore, &records, &target);
+    let handover = args.target.handover(restore, &target, &typed_secret_options(&args.reading.keys))?;
+    if let Some(handover) = &handover {
+        (_, restore) = restore.split_off_registry();
+        if restore.archives().next().is_none() {
+            output::print_report(|out| write_handover(out, handover));
+            return Ok(ControlFlow::Break(Exit::Inconclusive));
+        }
+    }
+
+    let plan = Plan::new(restore, handover);
     plan.check_secrets(&args.reading.keys)?;
-    if let Err(reason) = host::check(set, &records) {
+    if let Err(reason) = host::check(restore, &target) {
         output::print_error(&reason);
         return Ok(ControlFlow::Break(Exit::Fail));
     }
@@ -268,13 +289,25 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
 
     writeln!(out, "The restore has {} steps:", plan.steps.len())?;
     for (step, number) in plan.steps.iter().zip(1_usize..) {
-        out.prose(&format!("  {number:>2}. "), &step.step.action)?;
+        out.prose(&format!("  {number:>2}. "), &escaped_message(&step.step.action))?;
     }
-    Ok(())
+    plan.handover.iter().try_for_each(|handover| write_handover(out, handover))
+}
+
+fn write_handover(out: &mut dyn TextWriter, handover: &Handover) -> io::Result<()> {
+    writeln!(out)?;
+    out.prose("", &handover.explanation)?;
+    writeln!(out, "  {}", handover.command)
 }
 
 /// Runs a step after asking for confirmation. Breaks with an exit code if the step fails or the user stops the restore.
-fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<ControlFlow<Exit>, CliError> {
+/// `answers` has the values that the user has given for placeholders, so that all steps use the same ones.
+fn perform(
+    step: &mut PlannedStep,
+    number: usize,
+    answers: &mut BTreeMap<String, String>,
+    args: &RestoreArgs,
+) -> Result<ControlFlow<Exit>, CliError> {
     output::print_report(|out| {
         writeln!(out)?;
         write_restore_step(out, number, &step.step)
@@ -293,8 +326,12 @@ fn perform(step: &mut PlannedStep, number: usize, args: &RestoreArgs) -> Result<
     }
 
     for (name, meaning) in &step.placeholders {
-        let value = terminal::ask_value(&format!("{meaning}:"))?;
+        let value = match answers.get(name) {
+            Some(value) => value.clone(),
+            None => terminal::ask_value(&format!("{meaning}:"))?,
+        };
         command = command.replace(name, &shell_quoted(&value));
+        answers.insert(name.clone(), value);
     }
     let status = shell::command(&command, &args.work_dir, &args.reading.effort.limit).status();
     let status = status.map_err(|error| CliError::InputOutput(format!("failed to run bash: {error}")))?;

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use veritar_audit::{BackupSet, PlannedRestoreStep, RestoreStep};
+use veritar_audit::{ClusterRestore, PlannedRestoreStep, RestoreStep};
 use veritar_core::escaped_path;
 use veritar_io::read_up_to;
-use veritar_verify::document::ArchiveRecord;
 
 use crate::cli::args::SecretArgs;
 use crate::cli::args::secrets::{RESTORE_FILES, secret_names};
@@ -27,6 +26,8 @@ pub(super) struct Plan {
     /// The files that were verified.
     archives: Vec<VerifiedFile>,
     pub(super) steps: Vec<PlannedStep>,
+    #[serde(default)]
+    pub(super) handover: Option<Handover>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,8 +60,15 @@ pub(super) struct PlannedStep {
     pub(super) is_skipped: bool,
 }
 
+/// The restore of DTR, if it is left to a run on another node.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Handover {
+    pub(super) explanation: String,
+    pub(super) command: String,
+}
+
 impl Plan {
-    pub(super) fn new(set: &BackupSet, records: &[ArchiveRecord]) -> Self {
+    pub(super) fn new(restore: ClusterRestore<'_>, handover: Option<Handover>) -> Self {
         let plan = |step: PlannedRestoreStep| PlannedStep {
             is_read_only: step.is_read_only,
             placeholders: step.placeholders().map(|(name, meaning)| (name.to_owned(), meaning.to_owned())).collect(),
@@ -68,15 +76,14 @@ impl Plan {
             done: None,
             is_skipped: false,
         };
-        let mut steps: Vec<PlannedStep> = set.lossy_steps(records).into_iter().map(plan).collect();
+        let mut steps: Vec<PlannedStep> = restore.steps().into_iter().map(plan).collect();
         // If the first step is read-only, it verifies the archives. This run has just done that, so the step is marked
         // as done. For archives in an object store, the first step is a download, which must still run.
         if let Some(verification) = steps.first_mut().filter(|step| step.is_read_only) {
             verification.done = Some(Timestamp::now());
         }
-        let archives = set.to_restore.iter().filter_map(|part| records.get(part.archive?));
-        let archives = archives.filter_map(|archive| VerifiedFile::at(Path::new(&archive.source))).collect();
-        Self { schema: 1, started: Timestamp::now(), archives, steps }
+        let archives = restore.archives().filter_map(|archive| VerifiedFile::at(Path::new(&archive.source))).collect();
+        Self { schema: 1, started: Timestamp::now(), archives, steps, handover }
     }
 
     /// Reads the plan of an unfinished restore. Its commands will run as this user, so the directory must not be

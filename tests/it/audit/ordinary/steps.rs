@@ -120,21 +120,26 @@ fn postgres_dumps_come_back_on_a_new_server() {
     assert_eq!(out, format!("3|clerk\n{}", "2|clerk\n".repeat(12)));
 }
 
+/// Starts a MariaDB server with two rows in the database `shop`, and directs the clients to it.
+const MARIADB: &str = r#"
+    PATH=$PATH:/usr/sbin
+    mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
+    mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
+    trap 'kill $!; wait' EXIT
+    printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf
+    until mariadb-admin ping > log 2>&1; do kill -0 $!; sleep 0.1; done
+    goods() { mariadb -N -e "select count(*) from $1.goods"; }
+    mariadb -e 'create database shop; create table shop.goods (x int); insert into shop.goods values (1), (2)'
+"#;
+
 #[test]
 #[ignore = "nightly: starts a MariaDB server"]
 fn mariadb_dumps_come_back_without_touching_live_data() {
     if !program("mariadb_dumps_come_back_without_touching_live_data", "mariadb-install-db") {
         return;
     }
-    let out = run(r#"
-        PATH=$PATH:/usr/sbin
-        mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
-        mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
-        trap 'kill $!; wait' EXIT
-        printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf
-        mariadb-admin --wait=60 ping > log 2>&1
-        goods() { mariadb -N -e "select count(*) from $1.goods"; }
-        mariadb -e 'create database shop; create table shop.goods (x int); insert into shop.goods values (1), (2)'
+    let out = run(&format!(
+        r#"{MARIADB}
         mariadb-dump shop | gzip > b/one.sql.gz; mariadb-dump --databases shop > b/named.sql
         mariadb-dump --all-databases > b/all.sql; tar -cf b/site.tar -C b one.sql.gz
 
@@ -142,8 +147,41 @@ fn mariadb_dumps_come_back_without_touching_live_data() {
         for name in one.sql.gz site.tar; do follow b/$name > log; goods shop_restored; mariadb -e 'drop database shop_restored'; done
         for name in named.sql all.sql; do refused b/$name > log 2>&1; done
         goods shop
-        for name in named.sql all.sql; do mariadb -e 'drop database shop'; rm -rf restored-*; follow b/$name > log; goods shop; done"#);
+        for name in named.sql all.sql; do mariadb -e 'drop database shop'; rm -rf restored-*; follow b/$name > log; goods shop; done"#
+    ));
     assert_eq!(out, "2\n2\n3\n2\n2\n");
+}
+
+/// The server is the oracle: each dump must really overwrite the database when it is loaded without the steps.
+#[test]
+fn no_spelling_of_a_database_lets_a_dump_overwrite_it() {
+    if !program("no_spelling_of_a_database_lets_a_dump_overwrite_it", "mariadb-install-db") {
+        return;
+    }
+    let out = run(&format!(
+        r#"{MARIADB}
+        mariadb-dump --databases shop > named
+        mariadb-dump --databases shop --skip-quote-names > b/bare.sql
+        mariadb-dump --databases shop --compatible=ansi > b/ansi.sql
+        sed 's/$/\r/' b/bare.sql > b/crlf.sql
+        for use in '  use  shop ;' 'SET @a=1; USE`shop`;' '/*!40000 USE\nshop */;' '/*!40000 USE shop */;' '\\u shop\n;'; do
+            number=$((number + 1)); sed "/^CREATE DATABASE/d; s|^USE.*|$use|" named > b/edited$number.sql
+        done
+        # mysqlpump qualifies its tables in this way.
+        mariadb-dump shop | sed 's/`goods`/`shop`.`goods`/' > b/qualified.sql
+        for dump in b/*; do
+            mariadb -e 'insert into shop.goods values (3)'
+            refused $dump > log 2>&1; grep -q 'use a.* server' log || cat report log; goods shop
+            mariadb < $dump; goods shop
+        done
+
+        # Values that look like statements are no reason to refuse, and neither is an unrelated database.
+        mariadb -e "create database other; create table other.goods (x text);
+            insert into other.goods values ('it''s; USE shop; shop.goods \\\\'), ('\r\nUSE shop;')"
+        mariadb-dump other > b/values.sql; follow b/values.sql > log; goods other_restored
+        for name in bare ansi; do mariadb -e 'drop database shop'; follow b/$name.sql > log; goods shop; done"#
+    ));
+    assert_eq!(out, "3\n2\n".repeat(9) + "2\n2\n2\n");
 }
 
 #[test]

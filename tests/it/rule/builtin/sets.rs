@@ -760,6 +760,11 @@ const CASES: &[Case] = &[
     case(&["msr-4"], "database", "rule/missing", |members| without(members, "database")),
     case(&["msr-4"], "database-state", "postgres/control-file", |members| put(members, "pg_control", b"text")),
     case(&["msr-4"], "state", "rule/unmatched", |members| without(members, "pg_control")),
+    case(&["msr-4"], "dump-for-broken-directory", "rule/missing", |members| without(members, "global/pg_control")),
+    case(&["msr-4"], "dump-without-directory", "sql/truncated-dump", |members| {
+        without(members, "database/");
+        add(members, "data/harbor-db-backup.sql", b"");
+    }),
     case(&["msr-4"], "database-dump", "rule/missing", |members| *members = successors::running_msr_4()),
     case(&["msr-4"], "images", "rule/missing", |members| without(members, "blobs")),
     case(&["msr-4"], "links", "rule/size", |members| put(members, "current/link", b"")),
@@ -978,6 +983,9 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (&["velero", "msr-4-velero"], "phase"),
     (&["velero", "msr-4-velero"], "logs"),
     (&["sqlite"], "log"),
+    // Only one member has these facts, so they cannot conflict.
+    (&["ucp*"], "ucp-port"),
+    (&["ucp*"], "ucp-image"),
     (&["etcd-snapshot", "k0s"], "file-name"),
     (&["gitlab", "home-assistant", "home-assistant-partial"], "version"),
     (&["gitlab"], "skipped"),
@@ -996,6 +1004,7 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (&["mke-4", "msr-4"], "file-name"),
     (&["mke-4"], "snapshot-before-upgrade"),
     (&["msr-4"], "settings"),
+    (&["msr-4"], "database-directory"),
     // These rules only tell a database of etcd from that of another program; see `bbolt_of_another_program_passes`.
     (&["bbolt", "etcd-snapshot"], "writer"),
     (&["bbolt"], "database"),
