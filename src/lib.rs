@@ -40,13 +40,13 @@ pub use veritar_core::{
 #[doc(inline)]
 pub use veritar_envelope::{Format, Integrity, LayerReport, TrustPolicy};
 #[doc(inline)]
+pub use veritar_history::document::RegistryBlobs;
+#[doc(inline)]
 pub use veritar_io::{Chunk, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, Source, Upload};
 #[doc(inline)]
 pub use veritar_rule::{
     AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse_rules,
 };
-#[doc(inline)]
-pub use veritar_verify::document::RegistryBlobs;
 #[doc(inline)]
 pub use veritar_verify::{
     Archive, BackupManifest, Comparison, ContentCounts, Damaged, Digests, Error, ExtractError, ExtractOptions,

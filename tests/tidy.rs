@@ -154,6 +154,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
         "Serialize",
         &[
             "core/code.rs",
+            "history/",
             "verify/document/",
             "report/",
             "backup/context.rs",

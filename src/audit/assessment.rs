@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{OnError, Severity};
 use veritar_core::{Finding, escaped_short};
+use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_verify::SeverityOverrides;
-use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 
 use crate::checks::check_cluster;
 use crate::clusters::Cluster;

@@ -8,10 +8,10 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use veritar_backup::CLOCK_TOLERANCE;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration};
-use veritar_verify::document::{self, ArchiveRecord, Overall, Unverified};
+use veritar_history::CLOCK_TOLERANCE;
+use veritar_history::document::{self, ArchiveRecord, Overall, Unverified};
 
 use crate::assessment::{AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness};
 use crate::clusters::Cluster;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use veritar_core::base_name_str;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use crate::assessment::{AuditOptions, PartKind};
 use crate::names::{directory_words, words};
@@ -310,7 +310,7 @@ fn common_components(left: &str, right: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use jiff::Timestamp;
-    use veritar_verify::document::{ReceiptSummary, Rule};
+    use veritar_history::document::{ReceiptSummary, Rule};
 
     use super::*;
 

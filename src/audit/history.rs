@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use veritar_core::human_bytes;
-use veritar_verify::document::{ArchiveRecord, Overall};
+use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::assessment::{Part, PartKind};
 use crate::record::AuditedArchive as _;

@@ -13,7 +13,7 @@
 use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
-use veritar_verify::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
+use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 
 use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
 use crate::record::AuditedArchive as _;

@@ -14,7 +14,7 @@ use std::ops::Range;
 
 use lz4_flex::block::{compress_prepend_size_with_dict, decompress_size_prepended_with_dict};
 use veritar_core::code::Severity;
-use veritar_verify::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
+use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
 
 use crate::assessment::Audit;
 use crate::checks::MAX_REPEATED;

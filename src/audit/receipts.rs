@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
-use veritar_backup::{SeriesPosition, in_order};
 use veritar_core::parent_path_str;
+use veritar_history::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
+use veritar_history::{SeriesPosition, in_order};
 use veritar_io::{ArchivePath, map_in_parallel};
-use veritar_verify::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 
 use crate::record::time_in_name;

@@ -1,7 +1,7 @@
 //! Derives from the record of an archive which part of a cluster it backs up, and when it was taken.
 //!
 //! A *record* is the JSON report on a verified archive. A *rule set* recognises the backups of one product, such as
-//! Swarm. A *receipt* is the sidecar file in which `veritar backup` describes a backup.
+//! Swarm.
 
 use std::sync::LazyLock;
 
@@ -9,7 +9,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use regex::Regex;
 use veritar_core::code::{self, Severity};
-use veritar_verify::document::{ArchiveRecord, Finding, Overall};
+use veritar_history::document::{ArchiveRecord, Finding, Overall};
 
 use crate::assessment::PartKind;
 

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::base_name_str;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use crate::assessment::PartKind;
 use crate::clusters::Cluster;

@@ -8,7 +8,7 @@ use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use veritar_core::{decode_text, escaped_message, escaped_path};
-use veritar_verify::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalReport, RehearsedArchive};
+use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalReport, RehearsedArchive};
 
 use crate::error::AuditError;
 

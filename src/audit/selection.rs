@@ -10,9 +10,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use veritar_backup::{SeriesPosition, plausible_times};
 use veritar_core::code::Severity;
-use veritar_verify::document::{ArchiveRecord, Overall};
+use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::{SeriesPosition, plausible_times};
 
 use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
 use crate::images;

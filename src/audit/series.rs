@@ -1,7 +1,6 @@
 //! Sorts backups into series by their receipts and file names.
 //!
-//! A *series* is the recurring backups of one thing, such as the nightly backups of a Swarm. A *receipt* is the sidecar
-//! file in which `veritar backup` describes a backup and names its series.
+//! A *series* is the recurring backups of one thing, such as the nightly backups of a Swarm.
 
 use std::collections::{BTreeMap, BTreeSet};
 

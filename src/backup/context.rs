@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use veritar_verify::document::Machine;
+use veritar_history::document::Machine;
 
 use crate::error::BackupError;
 use crate::run::{

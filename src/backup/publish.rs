@@ -17,8 +17,8 @@
 //! fsync fails, the archive is not published, or its rename is undone. The fsync is never retried, because a second
 //! call could succeed although the data is lost.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. An *object lock* makes an object store refuse to delete an object until a given time.
+//! A *series* consists of the successive backups of the same thing. An *object lock* makes an object store refuse to
+//! delete an object until a given time.
 
 mod writeback;
 mod dir;
@@ -67,8 +67,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_core::hex;
+use veritar_history::document::{Receipt, SeriesDecisions, SeriesId};
 use veritar_io::{ChunkStream as _, ObjectLock, ObjectUrl, ReaderStream};
-use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
 use veritar_verify::{Archive, DigestHasher, Digests, HashAlgorithms};
 
 use dir::Dir;

@@ -11,8 +11,8 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use veritar_core::{escaped_message, escaped_short, hex};
+use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
 use veritar_report::{ArchiveReport, report_document};
-use veritar_verify::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
 use veritar_verify::{Outcome, ParityLayout, Percent, Verdict};
 
 use crate::context::CommandRecord;

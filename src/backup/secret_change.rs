@@ -5,8 +5,8 @@
 //! identifier, or both receipts list the same public key. An archive that is missing, damaged or unreadable proves
 //! nothing, so the next older one is tried.
 //!
-//! The *secrets* are the passphrases and keys that are needed to restore a backup. A *receipt* is the JSON file next to
-//! an archive that describes its run. A *series* consists of the successive backups of the same thing.
+//! The *secrets* are the passphrases and keys that are needed to restore a backup. A *series* consists of the
+//! successive backups of the same thing.
 
 use std::borrow::Cow;
 use std::collections::hash_map::RandomState;
@@ -15,7 +15,7 @@ use std::io;
 
 use jiff::Timestamp;
 use veritar_core::{KnownSecrets, Secret};
-use veritar_verify::document::{Receipt, SecretId};
+use veritar_history::document::{Receipt, SecretId};
 use veritar_verify::{Archive, Error, ReadOptions, read_members};
 
 use crate::encrypt::{EncryptError, Encryption};

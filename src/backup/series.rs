@@ -15,7 +15,7 @@ use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{escaped_path, escaped_short, hex};
-use veritar_verify::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
+use veritar_history::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
 
 use crate::naming::hostname;
 use crate::publish::History;

@@ -4,6 +4,9 @@ pub(crate) use crate::code::Severity;
 use crate::code::{self, Code};
 use crate::location::Location;
 
+/// The check of one member keeps this many faults of each code. More would tell the user nothing new about it.
+pub const MAX_FAULTS_PER_CODE: usize = 8;
+
 /// Longer messages are truncated, because a name in a message may be a megabyte long and a report holds thousands of
 /// messages.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;

@@ -97,7 +97,7 @@ pub use raft::{
     unlock_key_file,
 };
 pub use reference_graph::{BrokenReference, ReferenceGraph};
-pub use result::{ContentFault, ExpectedDigest, MAX_FAULTS_PER_CODE, ProbeResult};
+pub use result::{ContentFault, ExpectedDigest, ProbeResult};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
 pub use sql_dump::{

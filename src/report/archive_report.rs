@@ -1,8 +1,8 @@
 //! Defines [`ArchiveReport`], the result for one archive from which every report format is written.
 
+use veritar_history::document::Overall;
 use veritar_io::ObjectUrl;
 use veritar_verify::Outcome;
-use veritar_verify::document::Overall;
 
 /// The report for one archive.
 #[derive(Debug)]

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use veritar_core::code::Severity;
 use veritar_core::{Secret, hex};
-use veritar_verify::document::{ArchiveRecord, TOOL_NAME};
+use veritar_history::document::{ArchiveRecord, TOOL_NAME};
 
 const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 

@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Write};
 
 use veritar_core::code::Severity;
 use veritar_core::{escaped, human_bytes};
-use veritar_verify::document::Overall;
+use veritar_history::document::Overall;
 
 use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
 use crate::summary::Summary;

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Write};
 
-use veritar_verify::document::{ArchiveRecord, Overall};
+use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::earlier::starts_with;
 use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};

@@ -7,8 +7,8 @@ use std::io::{self, BufRead};
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, counted};
+use veritar_history::document::Overall;
 use veritar_verify::Outcome;
-use veritar_verify::document::Overall;
 
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;

@@ -8,8 +8,8 @@ use std::path::{Component, Path};
 use jiff::Timestamp;
 use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_short};
+use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_io::ObjectUrl;
-use veritar_verify::document::{ArchiveRecord, Finding};
 
 use crate::summary::Summary;
 

@@ -9,7 +9,7 @@ use std::collections::btree_map::Entry;
 use std::fmt::{Display, Write as _};
 use std::io::{self, BufRead, Write};
 
-use veritar_verify::document::{ArchiveRecord, Overall};
+use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::earlier::starts_with;
 use crate::pipeline::{PrintableRecord as _, ReportedArchives, VerificationRun};

@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped_message, hex};
+use veritar_history::document::{ArchiveRecord, TOOL_NAME};
 use veritar_io::ObjectUrl;
-use veritar_verify::document::{ArchiveRecord, TOOL_NAME};
 
 use crate::json::write_json;
 use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
@@ -250,7 +250,7 @@ pub(crate) fn is_sarif(input: impl Read) -> bool {
 mod tests {
     use super::*;
     use crate::summary::Summary;
-    use veritar_verify::document::Overall;
+    use veritar_history::document::Overall;
 
     #[test]
     fn errors_take_precedence_when_there_are_too_many_results() {

@@ -6,8 +6,8 @@ use schemars::{JsonSchema, Schema};
 use serde_json::{Value, json};
 use veritar_core::EntryKind;
 use veritar_core::code::{self, Severity};
+use veritar_history::document::{ArchiveRecord, Receipt, Report};
 use veritar_probe::PROBES;
-use veritar_verify::document::{ArchiveRecord, Receipt, Report};
 
 use crate::json::{DiffDocument, DirectoryDiffDocument};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::code::Severity;
-use veritar_verify::document::Overall;
+use veritar_history::document::Overall;
 
 use crate::archive_report::ArchiveReport;
 use crate::text::lacks_only_rules;

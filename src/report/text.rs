@@ -11,9 +11,8 @@ use std::io::{self, BufRead};
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
+use veritar_history::document::{Overall, suggests_data_loss};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::document::Overall;
-use veritar_verify::document::suggests_data_loss;
 use veritar_verify::{Outcome, PARTS_DETAIL, Verdict};
 
 use crate::archive_report::ArchiveReport;

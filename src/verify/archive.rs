@@ -1,7 +1,7 @@
 //! Defines [`Archive`], the input of every read: a file, an object in a store, a reader or any other source.
 //!
 //! A *sidecar file* is a separate file that belongs to an archive, such as its checksum file. A [`Record`] is the
-//! digest or signature that such a file holds. A *receipt* is the sidecar file that `veritar backup` writes.
+//! digest or signature that such a file holds.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};

@@ -15,7 +15,7 @@
 //! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
 //! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
 //! | `directory_diff` | [`compare_directory`] | Finds the files of a directory that its backup lacks. |
-//! | [`document`] | [`document::Receipt`] | Defines the JSON documents that veritar writes and reads again. |
+//! | [`document`] | [`document::MemberLine`] | Defines the JSON documents of listings, extractions and repairs. |
 //! | `extract` | [`extract()`] | Extracts an archive, and publishes the files only if it is intact. |
 //! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives (feature `parity`). |
 //!

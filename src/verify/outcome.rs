@@ -5,11 +5,11 @@ use std::fmt;
 use veritar_archive::tar::ByteCounts;
 use veritar_core::{Entry, EntryKind, Finding, hex, known_size};
 use veritar_envelope::{Format, Integrity, LayerReport};
+use veritar_history::document::{Overall, RegistryBlobs};
 use veritar_rule::{AppliedRuleSet, Coverage};
 
 use crate::compare::Comparison;
 use crate::digest::Digests;
-use crate::document::{Overall, RegistryBlobs};
 
 /// The verdict on an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -1,10 +1,10 @@
 //! Collects the facts about each backup of a series: its condition, its time and its size. Sorts the backups.
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_backup::{SeriesPosition, in_order, plausible_times};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{base_name_str, escaped_short, parent_path_str};
-use veritar_verify::document::{ArchiveRecord, Finding, Overall, suggests_data_loss};
+use veritar_history::document::{ArchiveRecord, Finding, Overall, suggests_data_loss};
+use veritar_history::{SeriesPosition, in_order, plausible_times};
 
 use super::grouping::{File, Group, Member};
 use super::renamed;

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_backup::CLOCK_TOLERANCE;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, human_bytes, human_duration, shell_quoted};
-use veritar_verify::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
+use veritar_history::CLOCK_TOLERANCE;
+use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
 
 use super::Series;
 use super::backup::{self, Backup, Condition, TimeSource};

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{base_name_str, parent_path_str};
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::{SkippedFile, renamed};
 use crate::names::{directory_words, series_of};

@@ -4,7 +4,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use veritar_verify::document::{ArchiveRecord, Finding, Overall};
+use veritar_history::document::{ArchiveRecord, Finding, Overall};
 
 use super::Series;
 use super::backup::{Backup, Condition};

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use veritar_archive::FileName;
 use veritar_core::{base_name_str, parent_path_str};
-use veritar_verify::document::{ArchiveRecord, is_much_smaller};
+use veritar_history::document::{ArchiveRecord, is_much_smaller};
 
 use super::SkippedFile;
 use super::grouping::{File, Group};

@@ -5,8 +5,8 @@ use std::io;
 
 use veritar_core::code::Severity;
 use veritar_core::{counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
+use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
-use veritar_verify::document::{ArchiveRecord, Overall};
 
 use super::Series;
 use super::backup::{Backup, Condition};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_verify::document::{ArchiveRecord, Layer, is_much_smaller, usual_size};
+use veritar_history::document::{ArchiveRecord, Layer, is_much_smaller, usual_size};
 
 use super::backup::Backup;
 

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use veritar_core::{Limits, code};
+use veritar_history::document::Restored;
 use veritar_probe::{ProbeInput, ProbeSettings, find_probe};
-use veritar_verify::document::Restored;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::work_dir::WorkDir;

@@ -39,7 +39,7 @@ use std::time::{Duration, Instant};
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, SecretProvider, base_name_str, escaped_path};
-use veritar_verify::document::{Overall, Prerequisite, Restored, RestoredTable};
+use veritar_history::document::{Overall, Prerequisite, Restored, RestoredTable};
 use veritar_verify::{Archive, Digests, Outcome, PathFilter, ReadOptions, Verdict};
 
 use crate::assessment::PartKind;

@@ -19,7 +19,7 @@ use rayon::prelude::*;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use veritar_core::{code, escaped_short, hex};
-use veritar_verify::document::Restored;
+use veritar_history::document::Restored;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::unix_http::Server;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message};
+use veritar_history::document::{Overall, RehearsalReport, RehearsedArchive, RestoredTable, Step};
 use veritar_report::{TextWriter, styled_verdict, write_json_pretty};
-use veritar_verify::document::{Overall, RehearsalReport, RehearsedArchive, RestoredTable, Step};
 
 use super::Rehearsal;
 

@@ -17,8 +17,8 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use veritar_backup::{Command, run_command};
 use veritar_core::{Limits, code, escaped_short};
+use veritar_history::document::Restored;
 use veritar_probe::{Certificate, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
-use veritar_verify::document::Restored;
 use zeroize::Zeroizing;
 
 use super::sandbox::{Sandbox, find_program, find_programs, missing_for_sandbox};

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use veritar_core::{code, escaped_message};
-use veritar_verify::document::Restored;
+use veritar_history::document::Restored;
 use zeroize::Zeroizing;
 
 use super::{Failure, Rehearsal, RehearsalContext, VerifiedArchive, etcd, tls, ucp_restore};

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use veritar_backup::{Command, run_command};
 use veritar_core::{code, escaped_short};
-use veritar_verify::document::Restored;
+use veritar_history::document::Restored;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};

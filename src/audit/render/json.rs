@@ -7,7 +7,7 @@
 use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
-use veritar_verify::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
+use veritar_history::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
 
 use crate::assessment::{Audit, PartKind, Readiness};
 use crate::ordinary::{SeriesAudit, SeriesDocument};

@@ -5,8 +5,8 @@ mod parts;
 mod text;
 
 use serde_json::Value;
+use veritar_history::document::Overall;
 use veritar_report::{Headline, schema_of};
-use veritar_verify::document::Overall;
 
 use crate::assessment::Readiness;
 

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::{escaped, escaped_message};
+use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
-use veritar_verify::document::ArchiveRecord;
 
 use crate::assessment::{BackupSet, Part, PartStatus};
 use crate::record::AuditedArchive as _;

@@ -7,8 +7,8 @@ use std::io;
 
 use veritar_core::code::Severity;
 use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, human_duration};
+use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
-use veritar_verify::document::{ArchiveRecord, Unverified};
 
 use crate::assessment::{Audit, BackupSet, Readiness};
 use crate::ordinary::write_series;
@@ -428,7 +428,7 @@ fn write_rehearsals(out: &mut dyn TextWriter, set: &BackupSet, records: &[Archiv
 
 #[cfg(test)]
 mod tests {
-    use veritar_verify::document::{ReceiptSummary, Rule};
+    use veritar_history::document::{ReceiptSummary, Rule};
 
     use super::*;
     use crate::assessment::{AuditOptions, audit};

@@ -7,7 +7,7 @@ use std::fmt;
 
 use veritar_core::code::{self, Code};
 use veritar_core::shell_quoted;
-use veritar_verify::document::{ArchiveRecord, Layer, Overall};
+use veritar_history::document::{ArchiveRecord, Layer, Overall};
 
 use super::download;
 

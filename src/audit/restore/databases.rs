@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use veritar_core::{escaped_short, shell_quoted};
-use veritar_verify::document::{Database, DatabaseKind};
+use veritar_history::document::{Database, DatabaseKind};
 
 use super::{PlannedRestoreStep, stop_if};
 

@@ -1,8 +1,8 @@
 //! Builds the commands that download archives from object stores and web servers to the machine being restored.
 
 use veritar_core::{human_bytes, shell_quoted};
+use veritar_history::document::ArchiveRecord;
 use veritar_io::ObjectUrl;
-use veritar_verify::document::ArchiveRecord;
 
 use super::{ClusterRestore, PlannedRestoreStep};
 use crate::record::AuditedArchive as _;

@@ -29,7 +29,7 @@ pub(crate) use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
 
 use veritar_core::shell_quoted;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use crate::assessment::{Part, PartKind};
 use crate::record::AuditedArchive as _;
@@ -311,7 +311,7 @@ fn release(version: Option<&str>) -> (u32, u32) {
 
 #[cfg(test)]
 mod tests {
-    use veritar_verify::document::Rule;
+    use veritar_history::document::Rule;
 
     use super::*;
     use crate::assessment::PartStatus;

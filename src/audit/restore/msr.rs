@@ -7,7 +7,7 @@
 
 use veritar_backup::Orchestrator;
 use veritar_core::shell_quoted;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
 use super::storage::{Storage, storage_member, unpack_images};

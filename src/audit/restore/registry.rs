@@ -3,7 +3,7 @@
 //! DTR (Docker Trusted Registry) needs a database, its metadata, besides the images. A *plain* registry needs only the
 //! images.
 
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::PlannedRestoreStep;
 use super::archive::RestorePath;

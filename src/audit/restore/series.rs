@@ -5,7 +5,7 @@
 
 use veritar_archive::FileName;
 use veritar_core::{base_name_str, code, counted, human_bytes, shell_quoted};
-use veritar_verify::document::{ArchiveRecord, Database, DatabaseKind};
+use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
 
 use super::databases::{self, DatabaseNames, Dump};
 use super::download::{is_web, without_leading_dash};

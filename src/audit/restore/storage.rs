@@ -1,7 +1,7 @@
 //! Finds out where a registry kept its images, and builds the step that puts them back.
 
 use veritar_core::{human_bytes, human_duration, shell_quoted};
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
 use super::{ClusterRestore, PlannedRestoreStep};

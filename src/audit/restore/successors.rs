@@ -4,7 +4,7 @@
 //! the registry DTR. MSR 4 runs either with Docker Compose or on Kubernetes, where the tool Velero backs it up.
 
 use veritar_core::shell_quoted;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::{PlannedRestoreStep, archive, download};
 

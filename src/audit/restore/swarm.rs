@@ -5,7 +5,7 @@
 
 use veritar_backup::SWARM_LOCK;
 use veritar_core::shell_quoted;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::PlannedRestoreStep;
 use super::archive::{self, FIND_ROOT, RestorePath};

@@ -5,7 +5,7 @@
 
 use veritar_backup::{Orchestrator, ProductImage};
 use veritar_core::shell_quoted;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::{ClusterRestore, swarm};
 

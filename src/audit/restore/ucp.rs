@@ -4,7 +4,7 @@
 
 use veritar_backup::ProductImage;
 use veritar_core::shell_quoted;
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::target::{Image, https_url};
 use super::{ClusterRestore, PlannedRestoreStep, archive, swarm};

@@ -26,8 +26,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use veritar_core::hex;
+use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, map_in_parallel};
-use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
 use veritar_verify::{FolderChecksums, FoundArchives, VerifyOptions};
 
 use crate::error::AuditError;

@@ -18,7 +18,7 @@ use std::ffi::OsString;
 use std::io::Write;
 
 use veritar_core::{Secret, escaped_path, escaped_short};
-use veritar_verify::document::Receipt;
+use veritar_history::document::Receipt;
 
 use crate::client::logged_errors;
 use crate::context::BackupContext;

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use veritar_core::{SecretProvider, code, escaped_path};
-use veritar_verify::document::{Receipt, VerifiedBytes, named_series};
+use veritar_history::document::{Receipt, VerifiedBytes, named_series};
 use veritar_verify::{Layer, Outcome, ParityLayout, Verdict};
 
 use crate::context::BackupContext;

@@ -4,7 +4,7 @@
 //! archive in it.
 
 use veritar_core::escaped_short;
-use veritar_verify::document::{Receipt, VerifiedBytes};
+use veritar_history::document::{Receipt, VerifiedBytes};
 use veritar_verify::{HashAlgorithms, VerifyOptions};
 
 use super::succession::{assume_passed, identify_secrets, latest_good};

@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use veritar_archive::PackError;
 use veritar_core::SecretProvider;
+use veritar_history::document::VerifiedBytes;
 use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
-use veritar_verify::document::VerifiedBytes;
 use veritar_verify::{Archive, Outcome, VerifyOptions, verify};
 
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};

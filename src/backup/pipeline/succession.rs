@@ -1,10 +1,10 @@
 //! Relates a new backup to the earlier ones in the target directory. A real run and a dry run do this in the same way.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. The *secrets* of a backup are the passphrases and keys that are needed to restore it.
+//! A *series* consists of the successive backups of the same thing. The *secrets* of a backup are the passphrases and
+//! keys that are needed to restore it.
 
 use veritar_core::{escaped_path, escaped_short};
-use veritar_verify::document::{Overall, Receipt};
+use veritar_history::document::{Overall, Receipt};
 
 use super::BackupOptions;
 use crate::context::BackupContext;

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use veritar_verify::document::{LossEvidence, Receipt};
+use veritar_history::document::{LossEvidence, Receipt};
 
 /// The data that a newer backup must have before it can replace any archive of a chain.
 pub(super) struct Chain<'i> {

@@ -9,13 +9,13 @@
 //! An incremental archive is never a witness. If it is kept, so are all archives back to its *base*, which is the last
 //! full backup before it.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. The *secret* of an archive is the passphrase or key that decrypts it. The user's
-//! *decisions* are made with `veritar series`, for example to accept a new host name or a new secret.
+//! A *series* consists of the successive backups of the same thing. The *secret* of an archive is the passphrase or key
+//! that decrypts it. The user's *decisions* are made with `veritar series`, for example to accept a new host name or a
+//! new secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use veritar_verify::document::{Receipt, SeriesDecisions, SeriesId};
+use veritar_history::document::{Receipt, SeriesDecisions, SeriesId};
 
 use super::chains::{Chain, chains};
 use super::keep::{KeepReason, Retention, keep_in_both_orders};

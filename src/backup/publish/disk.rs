@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{AtFlags, Mode};
+use veritar_history::document::Receipt;
 use veritar_io::{ReadAt, SizedFile};
 use veritar_verify::HashAlgorithms;
-use veritar_verify::document::Receipt;
 
 use super::dir::{self, Dir};
 use super::files::{FileState, Files, WriteContent};

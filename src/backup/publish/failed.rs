@@ -7,7 +7,7 @@
 use std::num::NonZeroUsize;
 use std::path::Path;
 
-use veritar_verify::document::{Receipt, SeriesId};
+use veritar_history::document::{Receipt, SeriesId};
 
 use super::files::Files;
 use super::receipts::{self, ArchiveState, History, archive_state};

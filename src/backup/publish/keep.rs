@@ -11,8 +11,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-
-use crate::order::longest_ascent;
+use veritar_history::longest_ascent;
 
 const DAY: i64 = 86_400;
 

@@ -10,7 +10,7 @@ use std::hash::BuildHasher as _;
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::base_name_str;
-use veritar_verify::document::{RECEIPT_SUFFIX, Receipt};
+use veritar_history::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;

@@ -1,16 +1,15 @@
 //! Reads the receipts and failure reports in a target. This takes no lock and reads no archive.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. A failed run leaves a *report* in the same format instead. A *refused* run is one that
-//! failed before it started to write an archive. The *decisions* are what the user has decided with `veritar series`,
-//! such as renaming a series.
+//! A *series* consists of the successive backups of the same thing. A failed run leaves a *report* in the same format
+//! instead. A *refused* run is one that failed before it started to write an archive. The *decisions* are what the user
+//! has decided with `veritar series`, such as renaming a series.
 
 use std::collections::BTreeSet;
 use std::io;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
-use veritar_verify::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
+use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
 
 use super::files::{FileState, Files};
 use super::{PublishError, Target, names};

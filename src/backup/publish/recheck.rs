@@ -1,13 +1,11 @@
 //! Reads a stored archive again, and compares it with the digest in its receipt. This needs no passphrase.
-//!
-//! A *receipt* is the JSON file next to an archive that describes its run.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use veritar_core::hex;
+use veritar_history::document::Receipt;
 use veritar_io::{ChunkStream as _, ReaderStream};
-use veritar_verify::document::Receipt;
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
 use super::deletion_plan::ArchiveCondition;

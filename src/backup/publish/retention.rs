@@ -4,8 +4,8 @@
 //! Archives are found by their receipts, so a file without a receipt is never touched. If one archive cannot be read or
 //! deleted, the others are still processed.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. PAR2 files hold recovery data for an archive, and are deleted with it.
+//! A *series* consists of the successive backups of the same thing. PAR2 files hold recovery data for an archive, and
+//! are deleted with it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use veritar_core::escaped_path;
-use veritar_verify::document::{Receipt, SeriesId};
+use veritar_history::document::{Receipt, SeriesId};
 
 use super::chains::chains;
 use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};

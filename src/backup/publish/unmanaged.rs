@@ -1,7 +1,6 @@
 //! Finds archives that have no usable receipt. Retention neither counts nor deletes them, so the user must be told.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. The retention policy finds archives only
-//! through their receipts.
+//! The retention policy finds archives only through their receipts.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,13 +1,13 @@
 //! Remembers the warnings of the previous backup, so that a receipt can say which warnings are new.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *finding* is a problem that the verifier
-//! reports, and its *code* names the kind of problem, such as `tar/no-files`.
+//! A *finding* is a problem that the verifier reports, and its *code* names the kind of problem, such as
+//! `tar/no-files`.
 
 use std::collections::BTreeSet;
 
 use veritar_core::code::Severity;
 use veritar_core::escaped_message;
-use veritar_verify::document::{Finding, LossEvidence, Receipt};
+use veritar_history::document::{Finding, LossEvidence, Receipt};
 
 /// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]

@@ -9,8 +9,8 @@
 //!
 //! The doc comments of the serialized types are the descriptions in the published JSON Schema.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. A *good* backup has passed verification, and its archive still exists.
+//! A *series* consists of the successive backups of the same thing. A *good* backup has passed verification, and its
+//! archive still exists.
 
 mod prometheus;
 mod receipts;
@@ -26,10 +26,10 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_path, shell_quoted};
+use veritar_history::document::{Overall, SeriesId, Tool, is_origin};
+use veritar_history::{SeriesPosition, in_order};
 use veritar_report::schema_of;
-use veritar_verify::document::{Overall, SeriesId, Tool, is_origin};
 
-use crate::order::{SeriesPosition, in_order};
 use crate::publish::Target;
 use receipts::{FoundRun, RunKind};
 use shrinkage::Shrinkage;

@@ -1,13 +1,12 @@
 //! Collects the runs of each series from their receipts and failure reports.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing. A *refused* run is one that failed before it started to write an archive. Its report has
-//! no archive name and no sequence number.
+//! A *series* consists of the successive backups of the same thing. A *refused* run is one that failed before it
+//! started to write an archive. Its report has no archive name and no sequence number.
 
 use std::collections::BTreeMap;
 
 use veritar_core::{escaped_message, escaped_path, escaped_short};
-use veritar_verify::document::{Overall, Receipt, SeriesDecisions, SeriesId};
+use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId};
 
 use super::Run;
 use crate::publish::{PublishError, Target, survey};

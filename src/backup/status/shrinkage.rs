@@ -1,8 +1,7 @@
 //! Detects that the last good backup holds much less data than earlier ones. This is reported for as long as a receipt
 //! or a kept archive still shows the larger size.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. It also remembers the content sizes of
-//! earlier backups, so a comparison is still possible after those were deleted.
+//! A receipt remembers the content sizes of earlier backups, so a comparison is possible after those were deleted.
 
 use std::fmt;
 

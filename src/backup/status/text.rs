@@ -5,8 +5,8 @@
 use std::io::{self, Write};
 
 use veritar_core::{counted, counted_as, human_bytes};
+use veritar_history::document::Overall;
 use veritar_report::{TextWriter, styled_verdict};
-use veritar_verify::document::Overall;
 
 use super::{Series, Status};
 

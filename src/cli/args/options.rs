@@ -9,11 +9,11 @@ use serde::de::IgnoredAny;
 use veritar_core::code::Severity;
 use veritar_core::{Limits, decode_text, escaped, escaped_path};
 use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
+use veritar_history::document::reported_archives;
 use veritar_io::{ArchivePath, read_up_to};
 use veritar_rule::{
     ARCHIVE_ONLY, RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, parse_rules_with,
 };
-use veritar_verify::document::reported_archives;
 use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
 use super::files::{read_key, read_text};

@@ -15,8 +15,8 @@ use veritar_core::{
     ExpectedEncryption, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path, shell_quoted,
 };
 use veritar_envelope::{has_age_identity, has_secret_key};
+use veritar_history::document::SecretOptions;
 use veritar_probe::UnlockKey;
-use veritar_verify::document::SecretOptions;
 use zeroize::Zeroizing;
 
 use super::SecretArgs;

@@ -3,8 +3,8 @@
 use clap::Args as ClapArgs;
 use veritar_audit::read_receipts;
 use veritar_core::escaped;
+use veritar_history::document::ReceiptSummary;
 use veritar_io::ArchivePath;
-use veritar_verify::document::ReceiptSummary;
 
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;

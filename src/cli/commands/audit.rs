@@ -11,11 +11,11 @@ use veritar_audit::{
     write_audited_archives,
 };
 use veritar_core::escaped;
+use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
 use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
 };
-use veritar_verify::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
 use veritar_verify::{FoundArchives, VerifyOptions};
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};

@@ -8,7 +8,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_backup::{Expired, History, Pruner, Retention, Target, TargetDirectory};
 use veritar_core::{escaped, escaped_path};
-use veritar_verify::document::SeriesId;
+use veritar_history::document::SeriesId;
 
 use crate::cli::args::keep::KeepArgs;
 use crate::cli::read::inspect::worse;

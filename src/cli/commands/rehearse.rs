@@ -16,17 +16,16 @@ use veritar_audit::{
     rehearsed_with_images, time_in_name, without_rejected,
 };
 use veritar_core::{code, escaped_path, human_duration};
+use veritar_history::document::Overall;
 use veritar_io::ArchivePath;
 use veritar_report::{TextOutput, TextWriter, empty_directory};
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
-use veritar_verify::document::Overall;
 use veritar_verify::{Archive, FoundArchives, Outcome, Progress, Verdict, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
-use crate::cli::args::secrets::Secrets;
-use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::batch::{Batch, Verified};

@@ -9,8 +9,8 @@ use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_backup::{Expectations, History, Status, Target, TargetDirectory, held_archives, write_status};
 use veritar_core::{base_name_str, escaped};
+use veritar_history::document::SeriesDecisions;
 use veritar_report::TextWriter;
-use veritar_verify::document::SeriesDecisions;
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;

@@ -9,16 +9,15 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_audit::Freshness;
 use veritar_core::shell_quoted;
+use veritar_history::document::Overall;
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::Error;
-use veritar_verify::document::Overall;
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
-use crate::cli::args::secrets::Secrets;
-use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;

@@ -8,22 +8,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use veritar_audit::{Partition, Results, Start};
+use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, Summary, archive_record};
-use veritar_verify::document::{ArchiveRecord, Overall, Unverified};
-use veritar_verify::{FoundArchives, Progress, VerifyOptions};
+use veritar_verify::{Exclusions, FoundArchives, Progress, VerifyOptions};
 
 use super::batch::{Batch, for_each_archive};
 use super::search;
 use crate::cli::args::audit::Audit;
 use crate::cli::args::given_records::GivenRecords;
-use crate::cli::args::secrets::Secrets;
-use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::{ReadArgs, RunArgs, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use veritar_verify::Exclusions;
 
 /// The shortest and longest pause between two polls for the results of other runs. Within these bounds, the pause is a
 /// tenth of the time waited so far.

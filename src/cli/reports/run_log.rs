@@ -16,12 +16,12 @@ use jiff::Timestamp;
 use serde_json::Value;
 use veritar_audit::time_in_name;
 use veritar_core::human_duration;
+use veritar_history::document::{Overall, Report};
 use veritar_report::{
     ArchiveReport, Claim, JsonLines, SigningKey, Summary, TextWriter, VerificationRun, archive_record,
     write_archive_lines, write_html, write_json, write_json_pretty, write_step_for_unknown, write_summary_line,
     write_text,
 };
-use veritar_verify::document::{Overall, Report};
 
 use super::spool::Spool;
 use super::{Reports, current_directory, pipeline_writer, write_evidence};

@@ -1,7 +1,8 @@
 //! Describes salvaged members in text and in JSON, for `veritar repair` and `veritar extract --salvage`.
 
 use veritar_core::{Condition, Finding, code, counted, escaped, escaped_message};
-use veritar_verify::document::{self, MemberCondition, RepairGap, RepairMethod, RepairedMember, TextOrBytes};
+use veritar_history::document::{self, TextOrBytes};
+use veritar_verify::document::{MemberCondition, RepairGap, RepairMethod, RepairedMember};
 use veritar_verify::{NewArchive, RecoveredMember, RepairChange};
 
 use super::rows::TextReport;

@@ -19,9 +19,9 @@ use std::{fmt, io};
 use veritar_audit::AuditError;
 use veritar_backup::PublishError;
 use veritar_core::escaped_message;
+use veritar_history::document::Overall;
 use veritar_rule::RuleErrors;
 use veritar_verify::Error;
-use veritar_verify::document::Overall;
 
 use super::output;
 use super::url_secrets::without_url_secrets;

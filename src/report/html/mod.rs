@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
-use veritar_verify::document::Overall;
+use veritar_history::document::Overall;
 
 use crate::json;
 

@@ -14,13 +14,12 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use veritar_core::hex;
-use veritar_rule::AppliedRuleSet;
-use veritar_verify::ByteCounts;
-use veritar_verify::document::{
+use veritar_history::document::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets,
     TextOrBytes, Tool,
 };
-use veritar_verify::{Comparison, MemberCounts, Outcome, PARTS_DETAIL};
+use veritar_rule::AppliedRuleSet;
+use veritar_verify::{ByteCounts, Comparison, MemberCounts, Outcome, PARTS_DETAIL};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;

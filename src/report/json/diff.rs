@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use veritar_verify::document::Tool;
+use veritar_history::document::Tool;
 use veritar_verify::{Difference, DifferenceCounts, Differences, Property};
 
 use super::member::MemberObject;

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use veritar_verify::document::{TextOrBytes, Tool};
+use veritar_history::document::{TextOrBytes, Tool};
 use veritar_verify::{AbsentFiles, DirectoryCounts, DirectoryDiff, FileDifference};
 
 use super::member::MemberObject;

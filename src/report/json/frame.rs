@@ -1,7 +1,7 @@
 //! Converts a frame of an archive, such as a header or padding, to a JSON object.
 
 use serde::Serialize;
-use veritar_verify::document::TextOrBytes;
+use veritar_history::document::TextOrBytes;
 
 use crate::frame::ListedFrame;
 

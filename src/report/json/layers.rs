@@ -13,10 +13,8 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use veritar_verify::LayerReport;
-use veritar_verify::ReadOutcome;
-use veritar_verify::WalkSummary;
-use veritar_verify::document::{Accounts, Finding, Tool};
+use veritar_history::document::{Accounts, Finding, Tool};
+use veritar_verify::{LayerReport, ReadOutcome, WalkSummary};
 
 use super::archive::accounts;
 use crate::listing::ArchiveFile;

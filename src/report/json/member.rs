@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{hex, known_size};
+use veritar_history::document::TextOrBytes;
 use veritar_verify::ComparedMember;
-use veritar_verify::document::TextOrBytes;
 
 use crate::listing::rfc3339;
 

@@ -12,7 +12,7 @@ use std::cell::Cell;
 use std::io::{self, Write};
 
 use veritar_core::{Entry, Finding};
-use veritar_verify::document::{self, Tool};
+use veritar_history::document::{self, Tool};
 
 use super::jsonl::{JsonlWriter, file_object, write_member};
 use super::{ArchiveFile, ListedMemberResult, ListingExtras, ListingLine, ListingWriter};

@@ -8,7 +8,8 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 use veritar_core::{Condition, Entry, Finding};
-use veritar_verify::document::{self, MemberLine};
+use veritar_history::document;
+use veritar_verify::document::MemberLine;
 
 use super::{ArchiveFile, ListedMemberResult, ListingExtras, ListingLine, ListingWriter, rfc3339};
 use crate::json;

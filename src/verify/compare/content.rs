@@ -1,12 +1,11 @@
 //! Reads the content digest of an archive from a receipt or report.
 //!
-//! The *content digest* is one SHA-256 over the paths and digests of all members. A *receipt* is the JSON file that
-//! `veritar backup` writes next to each archive.
+//! The *content digest* is one SHA-256 over the paths and digests of all members.
 
 use veritar_core::from_hex;
+use veritar_history::document::reported_archives;
 
 use crate::digest::HashAlgorithms;
-use crate::document::reported_archives;
 
 /// The content digest of an archive, and the number of its members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,9 +6,10 @@ use std::ops::ControlFlow;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
+use veritar_history::document::TextOrBytes;
 
 use crate::digest::Digests;
-use crate::document::{MemberLine, TextOrBytes};
+use crate::document::MemberLine;
 
 /// The maximum length of a line. This is ample, because the longest fields come from pax headers of up to 1 MiB.
 const MAX_LINE_BYTES: u64 = 16 << 20;

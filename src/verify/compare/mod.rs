@@ -4,8 +4,6 @@
 //! Each source of digests or signatures, such as a receipt or a checksum file, is represented by a [`Record`]. A
 //! matching digest rules out bit rot. Only a signature also rules out that an attacker replaced both the file and its
 //! digest.
-//!
-//! A *receipt* is the JSON file that `veritar backup` writes next to each archive.
 
 mod checksums;
 mod content;

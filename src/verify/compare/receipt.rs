@@ -3,9 +3,9 @@
 use serde_json::Value;
 use serde_json::error::Category;
 use veritar_core::from_hex;
+use veritar_history::document::{Receipt, TOOL_NAME, parse_json};
 
 use super::{Record, RecordContent, RecordedDigest};
-use crate::document::{Receipt, TOOL_NAME, parse_json};
 
 pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
     match Receipt::parse(json) {

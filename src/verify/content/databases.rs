@@ -5,10 +5,10 @@
 
 use veritar_archive::SingleFile;
 use veritar_core::{Finding, MAX_PATH_BYTES, normalized};
+use veritar_history::document::{Database, DatabaseKind};
 use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
 use veritar_rule::{ARCHIVE_ONLY, AppliedRuleSet};
 
-use crate::document::{Database, DatabaseKind};
 use crate::outcome::{Layer, Outcome};
 
 /// The key under which each member is stored in the details of the layer.

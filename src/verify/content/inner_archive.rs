@@ -9,6 +9,7 @@ use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, HEA
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::TrustPolicy;
+use veritar_history::document::{Database, suggests_data_loss};
 use veritar_io::{CHUNK_BYTES, Source};
 use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
@@ -17,8 +18,6 @@ use super::no_backup::{self, ZeroRun};
 use super::{ContentCounts, MemberResult, databases};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
-use crate::document::Database;
-use crate::document::suggests_data_loss;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::reader::{ArchiveReader, GzipDecoding};

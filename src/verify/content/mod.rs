@@ -21,11 +21,12 @@ use std::sync::Arc;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
 use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
+use veritar_history::document::Database;
 use veritar_io::zeros;
-use veritar_probe::{CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings};
-use veritar_probe::{damage_probe, database_log_probe};
+use veritar_probe::{
+    CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings, damage_probe, database_log_probe,
+};
 
-use crate::document::Database;
 use crate::split::is_part_member;
 use crate::verification::VerifyOptions;
 use feed::Feed;

@@ -1,8 +1,7 @@
 //! Determines when a backup began. A tar does not record that, and most sources only give a range of times.
 
 use jiff::{SignedDuration, Timestamp};
-
-use crate::document::Receipt;
+use veritar_history::document::Receipt;
 
 /// The longest time that a backup is assumed to take. This is used only where no source states the start.
 const MAX_BACKUP_DURATION: SignedDuration = SignedDuration::from_hours(7 * 24);

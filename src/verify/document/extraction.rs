@@ -4,8 +4,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use veritar_history::document::{Compared, Finding, Inventory, Layer, TextOrBytes, Tool};
 
-use super::{Compared, Finding, Inventory, Layer, RepairGap, RepairMethod, RepairedMember, TextOrBytes, Tool};
+use super::{RepairGap, RepairMethod, RepairedMember};
 
 /// The result of an extraction.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

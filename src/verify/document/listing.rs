@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use veritar_core::{Entry, UNKNOWN_SIZE, known_size};
-
-use super::TextOrBytes;
+use veritar_history::document::TextOrBytes;
 
 /// One member in a listing with the format `jsonl`.
 #[derive(Serialize, Deserialize)]

@@ -4,8 +4,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use super::{Finding, TextOrBytes, Tool};
+use veritar_history::document::{Finding, TextOrBytes, Tool};
 
 /// The result of a repair.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

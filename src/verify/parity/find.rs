@@ -5,20 +5,20 @@
 //! or above it, are first read only far enough to learn which files they cover.
 //!
 //! A *recovery set* consists of the files that were protected together, and the recovery blocks that were computed from
-//! them. A *receipt* is the JSON file that `veritar backup` writes next to each archive.
+//! them.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::sync::Arc;
 
 use veritar_core::{base_name, escaped_short, parent_path};
+use veritar_history::document::RECEIPT_SUFFIX;
 use veritar_io::{ArchivePath, ReadAt};
 
 use super::ParityError;
 use super::identity::{Identity, Match, directory_count, file_in_set};
 use super::packet::{RecoveryPackets, scan};
 use super::set::{CoveredFile, FileDescription, Packets, RecoverySet, SetPackets};
-use crate::document::RECEIPT_SUFFIX;
 use crate::records::{CoveredProperty, FolderChecksums, Par2Files, par2_base};
 
 /// PAR2 files are searched for in this many directories above the archive, as in `backups/2026/12/31/ARCHIVE`.

@@ -2,7 +2,7 @@
 //!
 //! Each such file becomes a [`Record`]. The archive is compared with its records while it is read.
 //!
-//! A *sidecar file* is a separate file next to the archive. A *receipt* is the one that `veritar backup` writes.
+//! A *sidecar file* is a separate file next to the archive.
 
 mod directory_cache;
 mod names;
@@ -15,11 +15,11 @@ use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use veritar_history::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_probe::BackupPart;
 
 use crate::compare::{ChecksumList, ChecksumScope, Record};
-use crate::document::{RECEIPT_SUFFIX, Receipt};
 use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name};
 
 pub use directory_cache::FolderChecksums;

@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_history::document::RECEIPT_SUFFIX;
+
 use crate::compare::ChecksumScope;
-use crate::document::RECEIPT_SUFFIX;
 
 /// Maximum size of a receipt or checksum file.
 pub const RECORD_BYTES: u64 = 64 << 20;

@@ -6,10 +6,10 @@
 
 use serde_json::Value;
 use veritar_core::{Entry, EntryKind, Limits, from_hex, normalized};
+use veritar_history::document::{Blob, RegistryBlobs, digest_prefix};
 use veritar_probe::ContentBuffer;
 
 use super::tables::{ImageTables, Table};
-use crate::document::{Blob, RegistryBlobs, digest_prefix};
 
 /// Lists the blobs of a registry while an archive is verified.
 pub(crate) struct BlobLister {
@@ -97,7 +97,9 @@ impl BlobLister {
         if !self.is_registry || self.is_full() {
             return None;
         }
-        Some(RegistryBlobs { stored: self.stored, ..self.tables.finish() })
+        let mut blobs = self.tables.finish();
+        blobs.stored = self.stored;
+        Some(blobs)
     }
 
     fn is_full(&self) -> bool {

@@ -15,9 +15,9 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 use veritar_core::escaped_short;
+use veritar_history::document::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 
 use super::members::parse_digest;
-use crate::document::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 
 /// The maximum length of a primary key. It is ample, because a repository name has at most 255 characters.
 const MAX_KEY_BYTES: usize = 1024;
@@ -153,7 +153,11 @@ impl ImageTables {
             locations.list(manifest.blob.as_slice(), &mut optional);
             locations.list(&manifest.foreign, &mut optional);
         }
-        RegistryBlobs { stored: Vec::new(), images, unused, optional }
+        let mut blobs = RegistryBlobs::default();
+        blobs.images = images;
+        blobs.unused = unused;
+        blobs.optional = optional;
+        blobs
     }
 }
 

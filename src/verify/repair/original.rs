@@ -3,8 +3,7 @@
 //! There are three methods: restoring the start of an encrypted archive from its receipt, undoing a conversion such as
 //! that of line endings, and flipping a single bit back.
 //!
-//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An OpenPGP message begins with its
-//! *session-key packets*, without which nothing can be decrypted.
+//! An OpenPGP message begins with its *session-key packets*, without which nothing can be decrypted.
 
 use std::io::{Cursor, Read, Write as _};
 

@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use veritar_audit::{AuditOptions, PartKind, audit};
 use veritar_core::KnownSecrets;
+use veritar_history::document::ArchiveRecord;
 use veritar_io::Source;
 use veritar_report::{ArchiveReport, archive_record};
-use veritar_verify::document::ArchiveRecord;
+use veritar_testkit::products::images::{self, Blob, VOLUME, by_id, classic};
+use veritar_testkit::products::{Member, TIME, dtr, pack};
 use veritar_verify::{Archive, HashAlgorithms, Outcome, VerifyOptions, verify};
 
 use crate::support::{options, pieces, whole};
-use veritar_testkit::products::images::{self, Blob, VOLUME, by_id, classic};
-use veritar_testkit::products::{Member, TIME, dtr, pack};
 
 const METADATA: &str = "dtr-2026-11-20T0100.tar";
 const IMAGES: &str = "images-2026-11-20T0200.tar";

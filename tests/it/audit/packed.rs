@@ -6,8 +6,8 @@ use serde_json::Value;
 use veritar::Severity;
 use veritar_audit::{AuditOptions, PackedRecords, audit, audit_document, summarize};
 use veritar_core::code;
+use veritar_history::document::{ArchiveRecord, Blob, Finding, Overall, RegistryBlobs};
 use veritar_report::{ArchiveReport, archive_record};
-use veritar_verify::document::{ArchiveRecord, Blob, Finding, Overall, RegistryBlobs};
 use veritar_verify::verify;
 
 use crate::support::launch::{VERITAR, wrapper};

@@ -7,7 +7,7 @@ use veritar_backup::{
     ArchiveEncoding, BackupOptions, BackupResult, Compression, History, Retention, SeipdVersion, back_up,
 };
 use veritar_core::{KnownSecrets, Secret};
-use veritar_verify::document::{Boot, Machine, Receipt};
+use veritar_history::document::{Boot, Machine, Receipt};
 
 use super::encrypt::{by_certificates, by_passphrase, new_certificate};
 use super::pipeline::{RULES, TestProduct, archive, context, options};

@@ -1,8 +1,8 @@
 //! Turns what the client, the server's log and the row counts say into findings.
 
 use veritar_core::{code, counted, to_usize};
+use veritar_history::document::RestoredTable;
 use veritar_probe::DumpOutline;
-use veritar_verify::document::RestoredTable;
 
 use super::load::{ClientReport, Ending, Target};
 use super::log::{DumpError, ServerLog};

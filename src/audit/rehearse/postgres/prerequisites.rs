@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use veritar_core::{Charset, code, counted, escaped_short};
+use veritar_history::document::Prerequisite;
 use veritar_probe::DumpOutline;
-use veritar_verify::document::Prerequisite;
 
 use super::server::{REHEARSAL_NAME, Server, Session, quoted_name, quoted_text};
 use crate::rehearse::confinement::{Tail, Watch};

@@ -6,10 +6,10 @@ use anstream::adapter::strip_str;
 use veritar_backup::{BackupError, BackupResult, CommandError, CommandFailure, PublishedArchive};
 use veritar_core::code::Severity;
 use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
+use veritar_history::document::{Receipt, VerifiedBytes};
 use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_text};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::Outcome;
-use veritar_verify::document::{Receipt, VerifiedBytes};
 
 use super::show::{failed_file_label, overall, summary};
 

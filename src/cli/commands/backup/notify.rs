@@ -21,8 +21,8 @@ use clap::{Args as ClapArgs, ValueEnum};
 use rustix::process::{Pid, Signal, kill_process_group};
 use veritar_backup::{BackupError, BackupResult, PingEvent, PingUrl, receipt_of_refusal};
 use veritar_core::escaped_message;
+use veritar_history::document::Overall;
 use veritar_report::styled_verdict;
-use veritar_verify::document::Overall;
 
 use super::{parse_command, show};
 use crate::cli::args::secrets;

@@ -7,9 +7,9 @@ use std::path::Path;
 
 use veritar_backup::{BackupError, BackupOptions, BackupResult, Expired, PlannedStep, Preview, Target};
 use veritar_core::{escaped_message, escaped_path, human_bytes, human_duration};
+use veritar_history::document::{Overall, VerifiedBytes};
 use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_json_pretty, write_text};
 use veritar_verify::Verdict;
-use veritar_verify::document::{Overall, VerifiedBytes};
 
 use super::args::CommonArgs;
 use super::brief;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use veritar_audit::date_in;
 use veritar_core::{base_name, escaped, escaped_path, shell_quoted};
+use veritar_history::document::Receipt;
 use veritar_io::ArchivePath;
 use veritar_report::{ComparedDirectory, Completeness, write_directory_diff, write_directory_diff_document};
-use veritar_verify::document::Receipt;
 use veritar_verify::{
     Alignment, ArchivedMembers, Digests, DirectoryError, DirectoryOptions, FolderChecksums, NamedTime, PathFilter,
     Progress, Record, StartClues, TimeRange, absolute_paths, compare_directory, sidecar_receipt, sidecar_records,

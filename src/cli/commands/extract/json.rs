@@ -3,9 +3,10 @@
 use std::io::{self, Write};
 
 use veritar_envelope::Undone;
+use veritar_history::document::{Inventory, Tool};
 use veritar_report::{ArchiveReport, archive_record, write_json_pretty};
 use veritar_verify::MemberCounts;
-use veritar_verify::document::{ExtractionReport, Inventory, SalvageReport, Tool};
+use veritar_verify::document::{ExtractionReport, SalvageReport};
 
 use super::ExtractArgs;
 use super::result::Finished;

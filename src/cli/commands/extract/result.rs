@@ -1,7 +1,8 @@
 //! Derives the status and the exit code of `veritar extract`, which all output formats share.
 
 use veritar_core::Finding;
-use veritar_verify::document::{ExtractionStatus, Overall};
+use veritar_history::document::Overall;
+use veritar_verify::document::ExtractionStatus;
 use veritar_verify::{
     Certainty, ExtractError, Extraction, MemberCounts, NewArchive, RepairChange, Salvage, Salvaged, SalvagedNames,
 };

@@ -4,8 +4,9 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use veritar_envelope::Undone;
+use veritar_history::document::Tool;
 use veritar_report::write_json_pretty;
-use veritar_verify::document::{RepairReport, Tool};
+use veritar_verify::document::RepairReport;
 
 use super::result::{Ending, Finished};
 use crate::cli::reports::salvaged::{finding_records, gap_records, member_records, method, missing_paths};

@@ -24,10 +24,10 @@ use veritar_audit::{
 };
 use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
 use veritar_report::TextWriter;
 use veritar_verify::FoundArchives;
-use veritar_verify::document::ArchiveRecord;
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::PartName;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use veritar_audit::{PartKind, Readiness, audit};
-use veritar_verify::document::{ArchiveRecord, Overall};
+use veritar_history::document::{ArchiveRecord, Overall};
 
 use super::schedules::{options, record, report};
 use crate::support::by_tier;

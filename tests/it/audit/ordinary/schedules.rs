@@ -4,7 +4,7 @@ use jiff::civil::{Date, Weekday, date};
 use jiff::{Timestamp, ToSpan as _};
 use serde_json::{Value, json};
 use veritar_audit::{AuditOptions, audit, audit_document};
-use veritar_verify::document::ArchiveRecord;
+use veritar_history::document::ArchiveRecord;
 
 use super::codes;
 

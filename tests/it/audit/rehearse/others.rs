@@ -5,15 +5,15 @@ use std::process::Command;
 
 use veritar_audit::{Rehearsal, RehearsalRun};
 use veritar_core::code;
-use veritar_verify::document::Restored;
+use veritar_history::document::Restored;
+use veritar_testkit::products::{self, images, ucp};
+use veritar_testkit::tarball::Tarball;
 
 use super::{Rehearsals, accept_all, are_static, is_possible, restored};
 use crate::probe::etcd_snapshot::Server;
 use crate::support::engine::Engine;
 use crate::support::launch::text;
 use crate::support::{at, executable};
-use veritar_testkit::products::{self, images, ucp};
-use veritar_testkit::tarball::Tarball;
 
 #[test]
 fn a_snapshot_of_etcd_is_restored_and_compared() {

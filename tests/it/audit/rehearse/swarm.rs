@@ -5,20 +5,19 @@ use std::process::Command;
 use std::time::Duration;
 
 use veritar_audit::{Rehearsal, compare_swarm};
+use veritar_history::document::Overall;
 use veritar_probe::{SwarmObject, SwarmObjectKind, SwarmObjects};
-use veritar_verify::document::Overall;
+use veritar_testkit::base64;
+use veritar_testkit::raft::{Wal, clear};
+use veritar_testkit::tarball::Tarball;
 
 use super::{Rehearsals, accept_all, is_possible, restored};
 use crate::backup::swarm_live::objects;
 use crate::probe::raft::swarm_files;
 use crate::support::engine::Engine;
-use crate::support::launch::text;
-use crate::support::launch::{veritar, wrapper};
+use crate::support::launch::{text, veritar, wrapper};
 use crate::support::ports::port;
 use crate::support::{at, by_tier, executable};
-use veritar_testkit::base64;
-use veritar_testkit::raft::{Wal, clear};
-use veritar_testkit::tarball::Tarball;
 
 const ENGINE: [&str; 2] = ["dockerd", "containerd"];
 

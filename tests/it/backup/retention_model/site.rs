@@ -10,7 +10,7 @@ use veritar_backup::{
     ArchiveCondition, EarlierArchives, History, Inventory, Opening, Retention, StoredArchive, compare_secrets,
     join_series, plan_deletions,
 };
-use veritar_verify::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
+use veritar_history::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
 
 use super::oracle::check_deletion;
 use super::world::{Archive, Dump, Event, HOUR, Host, World};

@@ -2,8 +2,7 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 //!
-//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An *audit* checks whether
-//! backups can be restored, and a *rehearsal* tries that restore.
+//! An *audit* checks whether backups can be restored, and a *rehearsal* tries that restore.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@
 //! hosts, and `web1` starts a new lineage. Each receipt records its lineage, so the result does not change when
 //! receipts are pruned.
 //!
-//! A *series* is the sequence of backups of one source. A *receipt* is the JSON file that describes one of them.
+//! A *series* is the sequence of backups of one source.
 
 use std::collections::BTreeMap;
 

@@ -3,8 +3,7 @@
 //! Each receipt has a sequence number, which takes precedence over its time. Times alone are not reliable, because
 //! clocks can be wrong and copied files may have new times.
 //!
-//! A *receipt* is the JSON file next to an archive that describes its run. A *series* consists of the successive
-//! backups of the same thing.
+//! A *series* consists of the successive backups of the same thing.
 
 use std::collections::BTreeMap;
 
@@ -91,7 +90,7 @@ struct NumberedBackup {
 /// For example, in `[10, 70, 12, 13]` every time except 70 is part of it.
 ///
 /// If several subsequences are equally long, the one that ends with the earliest time is chosen.
-pub(crate) fn longest_ascent<T: Ord>(times: &[T]) -> Vec<bool> {
+pub fn longest_ascent<T: Ord>(times: &[T]) -> Vec<bool> {
     // This is the standard algorithm for the longest increasing subsequence (patience sorting). `ends[n]` is the index
     // of the earliest time that ends a subsequence of length `n + 1`.
     let mut ends: Vec<usize> = Vec::new();

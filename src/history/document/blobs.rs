@@ -127,7 +127,7 @@ mod packed {
 }
 
 /// Returns the first `N` bytes of a digest.
-pub(crate) fn digest_prefix<const N: usize>(digest: &[u8]) -> [u8; N] {
+pub fn digest_prefix<const N: usize>(digest: &[u8]) -> [u8; N] {
     digest.first_chunk().copied().unwrap_or([0; N])
 }
 

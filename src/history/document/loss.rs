@@ -5,8 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{escaped_short, normalized};
-use veritar_probe::MAX_FAULTS_PER_CODE;
+use veritar_core::{MAX_FAULTS_PER_CODE, escaped_short, normalized};
 
 use super::database_states::DatabaseStates;
 use super::incremental::marks_incremental_backup;

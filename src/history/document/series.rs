@@ -3,8 +3,8 @@
 //! Hosts can share a name, clones share a machine identifier, and a restored cluster keeps its identifiers. A series is
 //! therefore identified by its name together with the machine and host that write it.
 //!
-//! A *receipt* is the JSON file that describes one backup. A *lineage* is one host under all the names that it has had.
-//! A *plan* is a file that lists several backups to run, each in an *entry*.
+//! A *lineage* is one host under all the names that it has had. A *plan* is a file that lists several backups to run,
+//! each in an *entry*.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,6 @@
 //! Fills in a receipt and serializes it.
 //!
-//! A *receipt* is the JSON file that `veritar backup` writes next to each archive. An *object lock* makes an object
-//! store refuse to delete the archive until a given time.
+//! An *object lock* makes an object store refuse to delete the archive until a given time.
 
 use std::borrow::Cow;
 

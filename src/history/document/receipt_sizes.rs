@@ -1,6 +1,6 @@
 //! Compares the size of a backup with the sizes of the earlier backups of its series.
 //!
-//! A *series* is the sequence of backups of one source. A *receipt* is the JSON file that describes one of them.
+//! A *series* is the sequence of backups of one source.
 
 use veritar_core::human_bytes;
 

@@ -1,0 +1,215 @@
+//! Defines the JSON documents that veritar writes and reads again. Each document has one type, from which its schema is
+//! generated.
+//!
+//! Documents are stored for years, so within a schema version, fields are only added, and never changed or removed. An
+//! added field has a default and is optional in the schema, even if veritar always writes it.
+
+mod archive;
+mod archive_origin;
+mod blobs;
+mod database;
+mod database_states;
+mod incremental;
+mod lineage;
+mod loss;
+mod receipt;
+mod receipt_sizes;
+mod receipt_writing;
+mod rehearsal;
+mod series;
+mod undated_path;
+
+use std::borrow::Cow;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use veritar_core::decode_text;
+
+pub use archive::{
+    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
+    ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
+};
+pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
+pub use database::{Database, DatabaseKind};
+pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
+pub use loss::{LossEvidence, suggests_data_loss};
+pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
+pub use receipt_sizes::{is_much_smaller, usual_size};
+pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
+pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredTable, Step};
+pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
+
+/// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
+pub const TOOL_NAME: &str = "veritar";
+
+/// The name of a receipt is the name of its archive followed by this suffix.
+pub const RECEIPT_SUFFIX: &str = ".manifest.json";
+
+/// Parses a stored document. An editor may have saved it with a byte order mark or in UTF-16.
+///
+/// # Errors
+/// Fails if the document is damaged or is of another kind.
+pub fn parse_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Error> {
+    serde_json::from_slice(&decode_text(json))
+}
+
+/// The report on one or several archives.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Document")]
+pub struct Report<A> {
+    schema: u32,
+    tool: Tool,
+    verdict: Overall,
+    /// Start of the verification (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub started: Option<Timestamp>,
+    /// End of the verification (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub finished: Option<Timestamp>,
+    /// The list of archives.
+    pub archives: A,
+    /// Files in the given directories that were not verified, because nothing shows that they are backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<String>,
+}
+
+impl<A> Report<A> {
+    /// Creates a report on `archives` with the overall `verdict`.
+    pub fn new(verdict: Overall, archives: A) -> Self {
+        Self {
+            schema: 1,
+            tool: Tool::default(),
+            verdict,
+            started: None,
+            finished: None,
+            archives,
+            unchecked: Vec::new(),
+        }
+    }
+}
+
+/// The fields that are needed to find the archives in a report, an audit or a receipt.
+#[derive(Debug, Deserialize)]
+struct AnyDocument {
+    tool: Tool,
+    #[serde(default)]
+    archives: Option<Vec<ArchiveRecord>>,
+    #[serde(default)]
+    report: Option<Box<AnyDocument>>,
+}
+
+/// Returns the archives that a report, an audit or a receipt describes.
+///
+/// # Errors
+/// Returns a message if `json` is none of these documents.
+pub fn reported_archives(json: &[u8]) -> Result<Vec<ArchiveRecord>, String> {
+    let document: AnyDocument = parse_json(json).map_err(|error| match error.classify() {
+        serde_json::error::Category::Data => format!("not a veritar receipt or report: {error}"),
+        _ => format!("invalid JSON: {error}"),
+    })?;
+    let archives = document.report.and_then(|report| report.archives).or(document.archives);
+    match archives {
+        Some(archives) if document.tool.is_this() => Ok(archives),
+        _ => Err("not a veritar receipt or report".to_owned()),
+    }
+}
+
+/// The program that wrote a document.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Tool {
+    name: Cow<'static, str>,
+    #[serde(default)]
+    version: Cow<'static, str>,
+}
+
+/// The default is this version of veritar.
+impl Default for Tool {
+    fn default() -> Self {
+        Self { name: Cow::Borrowed(TOOL_NAME), version: Cow::Borrowed(env!("CARGO_PKG_VERSION")) }
+    }
+}
+
+impl Tool {
+    /// Whether the tool is veritar, in any version.
+    pub fn is_this(&self) -> bool {
+        self.name == TOOL_NAME
+    }
+}
+
+/// The verdict on one or several archives.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Overall {
+    /// All archives pass.
+    Pass,
+    /// At least one archive fails.
+    Fail,
+    /// At least one archive is inconclusive, and none fails.
+    Inconclusive,
+    /// At least one archive could not be read, and none fails.
+    #[default]
+    Error,
+}
+
+impl Overall {
+    /// All verdicts, in the order in which summaries count them.
+    pub const ALL: [Self; 4] = [Self::Pass, Self::Fail, Self::Inconclusive, Self::Error];
+
+    /// Returns the name of the verdict in all output formats.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Pass => "pass",
+            Self::Fail => "fail",
+            Self::Inconclusive => "inconclusive",
+            Self::Error => "error",
+        }
+    }
+}
+
+/// Text, or bytes that are not valid UTF-8.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum TextOrBytes<'a> {
+    /// Valid UTF-8.
+    Text(Cow<'a, str>),
+    /// Bytes that are not valid UTF-8.
+    Bytes {
+        /// The bytes in base64.
+        bytes: String,
+    },
+}
+
+impl<'a> TextOrBytes<'a> {
+    /// Borrows `bytes` as text if they are valid UTF-8, and encodes them in base64 otherwise.
+    pub fn of(bytes: &'a [u8]) -> Self {
+        match std::str::from_utf8(bytes) {
+            Ok(text) => Self::Text(Cow::Borrowed(text)),
+            Err(_) => Self::Bytes { bytes: BASE64_STANDARD.encode(bytes) },
+        }
+    }
+
+    /// Copies any borrowed text.
+    pub fn into_owned(self) -> TextOrBytes<'static> {
+        match self {
+            Self::Text(text) => TextOrBytes::Text(Cow::Owned(text.into_owned())),
+            Self::Bytes { bytes } => TextOrBytes::Bytes { bytes },
+        }
+    }
+
+    /// Returns the original bytes.
+    ///
+    /// # Errors
+    /// Fails if the base64 encoding is invalid.
+    pub fn into_bytes(self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::Text(text) => Ok(text.into_owned().into_bytes()),
+            Self::Bytes { bytes } => BASE64_STANDARD.decode(bytes).map_err(|error| format!("invalid base64: {error}")),
+        }
+    }
+}
