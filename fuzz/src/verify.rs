@@ -5,7 +5,7 @@ use veritar_core::code::Severity;
 use veritar_envelope::TrustPolicy;
 use veritar_io::Source;
 use veritar_report::{ArchiveReport, report_document, write_text};
-use veritar_verify::{Archive, Error, Outcome, ReadOptions, Verdict, VerifyOptions, verify};
+use veritar_verify::{Archive, Error, Outcome, ReadOptions, Verdict, VerifyOptions, verify_with_facts};
 
 use crate::pieces::{pieces, whole};
 use crate::{limits, secrets};
@@ -40,7 +40,7 @@ fn outcome(source: Box<dyn Source>, threads: usize) -> Outcome {
         },
         ..VerifyOptions::default()
     };
-    match verify(Archive::from_source("input.tar", source), &options, &mut secrets()) {
+    match verify_with_facts(Archive::from_source("input.tar", source), &options, &mut secrets()) {
         Ok(outcome) => outcome,
         Err(error @ (Error::Unaccounted { .. } | Error::Input { .. })) => panic!("{error}"),
         Err(error) => panic!("{error:?}"),

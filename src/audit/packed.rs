@@ -126,8 +126,8 @@ impl PackedRecords {
 }
 
 /// Keeps the first [`MAX_REPEATED`] errors and as many warnings, because an audit copies those into its report. It also
-/// keeps the first error and the first warning of every code, because the codes tell a damaged backup from an
-/// incremental one, or from a file that is no backup at all.
+/// keeps the first error and the first warning of every code, because the codes tell a damaged backup from a
+/// file that is no backup at all.
 fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
     let mut errors = 0;
     let mut warnings = 0;
@@ -152,6 +152,7 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(record: ArchiveRecord) -> ArchiveRecord {
+    let facts = Some(record.facts().into_owned());
     let mut findings = essential_findings(record.findings);
     findings.shrink_to_fit();
     let without_texts = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
@@ -165,6 +166,7 @@ pub fn summarize(record: ArchiveRecord) -> ArchiveRecord {
     let mut layers: Vec<Layer> = record.layers.into_iter().map(only_compression).collect();
     layers.shrink_to_fit();
     ArchiveRecord {
+        facts,
         findings,
         rules,
         digests: BTreeMap::new(),

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use veritar_core::{escaped_message, escaped_short, hex};
 use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
 use veritar_report::{ArchiveReport, report_document};
-use veritar_verify::{Outcome, ParityLayout, Percent, Verdict};
+use veritar_verify::{ParityLayout, Percent, Verdict, Verification};
 
 use crate::context::CommandRecord;
 use crate::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
@@ -66,7 +66,7 @@ pub(crate) trait RecordRun {
         commands: &[CommandRecord],
         errors: &[BackupError],
         verdict: Option<Verdict>,
-        outcome: Option<&Outcome>,
+        outcome: Option<&Verification>,
         earlier: &EarlierWarnings,
     );
 }
@@ -113,14 +113,18 @@ impl RecordRun for Receipt {
         commands: &[CommandRecord],
         errors: &[BackupError],
         verdict: Option<Verdict>,
-        outcome: Option<&Outcome>,
+        outcome: Option<&Verification>,
         earlier: &EarlierWarnings,
     ) {
         self.finished = Some(Timestamp::now());
         self.ran = commands.iter().map(command_info).collect();
         self.troubles = errors.iter().map(|error| escaped_message(&error.to_string())).collect();
         self.verdict = verdict.map_or(Overall::Error, Overall::from);
-        self.report = outcome.map(|outcome| report_document(&[ArchiveReport::Outcome(Box::new(outcome.clone()))]));
+        self.report = outcome.cloned().map(|mut outcome| {
+            // A receipt is not encrypted.
+            outcome.facts.listing.iter_mut().for_each(|listing| listing.forget_names());
+            report_document(&[ArchiveReport::Outcome(Box::new(outcome))])
+        });
         self.new_warnings = earlier.new_in(self);
     }
 }

@@ -16,10 +16,10 @@
 //! ```
 //! use veritar_core::KnownSecrets;
 //! use veritar_report::{ArchiveReport, report_document, write_json, write_text};
-//! use veritar_verify::{VerifyOptions, verify};
+//! use veritar_verify::{VerifyOptions, verify_with_facts};
 //! # std::env::set_current_dir("../..")?;
 //!
-//! let outcome = verify("corpus/good/ucp-mke-3.4.5.tar", &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let outcome = verify_with_facts("corpus/good/ucp-mke-3.4.5.tar", &VerifyOptions::default(), &mut KnownSecrets::default())?;
 //! let reports = [ArchiveReport::Outcome(Box::new(outcome))];
 //!
 //! let (mut text, verbose) = (Vec::new(), false);

@@ -8,7 +8,7 @@ use std::io::{self, BufRead};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, counted};
 use veritar_history::document::Overall;
-use veritar_verify::Outcome;
+use veritar_verify::Verification;
 
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
@@ -58,7 +58,11 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 }
 
 /// Writes the other findings that have the same severity as the `deciding` one, up to [`MAX_FINDINGS`].
-fn write_equally_severe_findings(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &Finding) -> io::Result<()> {
+fn write_equally_severe_findings(
+    out: &mut dyn TextWriter,
+    outcome: &Verification,
+    deciding: &Finding,
+) -> io::Result<()> {
     let is_other = |finding: &&Finding| finding.severity == deciding.severity && !std::ptr::eq(*finding, deciding);
     let mut others = outcome.findings.iter().filter(is_other);
     for finding in others.by_ref().take(MAX_FINDINGS) {
@@ -74,7 +78,7 @@ fn write_equally_severe_findings(out: &mut dyn TextWriter, outcome: &Outcome, de
 
 /// Writes the findings that say whether the archive can be repaired, because they tell the user what to do next. The
 /// compact report leaves out all other findings that are less severe than the `deciding` one.
-fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &Finding) -> io::Result<()> {
+fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Verification, deciding: &Finding) -> io::Result<()> {
     for finding in &outcome.findings {
         let is_about_repair = [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code);
         if is_about_repair && finding.severity < deciding.severity {

@@ -11,9 +11,10 @@ use std::io::{self, BufRead};
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
-use veritar_history::document::{Overall, suggests_data_loss};
+use veritar_history::document::Overall;
+use veritar_history::suggests_data_loss;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::{Outcome, PARTS_DETAIL, Verdict};
+use veritar_verify::{Outcome, Verdict, Verification};
 
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
@@ -158,7 +159,7 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 }
 
 /// Writes the findings from the most severe down, and groups those that have the same explanation.
-fn write_all_findings(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_all_findings(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
     let mut findings: Vec<&Finding> = outcome.findings.iter().collect();
     // Definite errors come before inconclusive ones. For example, a passphrase would not help with a truncated archive.
     let is_undecided =
@@ -299,7 +300,7 @@ fn count_entries(count: u64) -> String {
 }
 
 /// Writes the table of facts that follows the first line of a report.
-fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+fn write_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     write_layer_facts(out, outcome)?;
     if let Some(parts) = describe_parts(outcome) {
         write_row(out, "parts", &parts)?;
@@ -314,7 +315,7 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     Ok(())
 }
 
-fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     for layer in &outcome.layers {
         // The innermost layer has no integrity status. Its row counts the members instead.
         let Some(integrity) = layer.integrity else {
@@ -322,8 +323,7 @@ fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<
             continue;
         };
         let mut value = integrity.as_str().to_owned();
-        for (name, detail) in layer.details.iter().filter(|(name, detail)| !detail.is_empty() && *name != PARTS_DETAIL)
-        {
+        for (name, detail) in layer.details.iter().filter(|(_, detail)| !detail.is_empty()) {
             // Writing to a string cannot fail.
             let _ = write!(value, ", {name} {}", escaped_message(detail));
         }
@@ -333,17 +333,17 @@ fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<
 }
 
 /// Names the parts of a split archive, as in `3 parts (site.tar.aa to site.tar.ac)`.
-pub(crate) fn describe_parts(outcome: &Outcome) -> Option<String> {
-    let parts = outcome.parts();
+pub(crate) fn describe_parts(outcome: &Verification) -> Option<String> {
+    let parts = &outcome.contents.parts;
     let names = match parts.as_slice() {
         [] => return None,
-        [only] => (*only).to_owned(),
+        [only] => only.clone(),
         [first, .., last] => format!("{first} to {last}"),
     };
     Some(format!("{} ({})", counted(parts.len(), "part"), escaped_message(&names)))
 }
 
-fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let size = human_bytes(outcome.bytes);
     let exact = if outcome.bytes < 1024 { String::new() } else { format!(" ({} bytes)", outcome.bytes) };
     write_row(out, "size", &format!("{size}{exact}"))?;
@@ -353,7 +353,7 @@ fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Re
     Ok(())
 }
 
-fn write_comparisons(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+fn write_comparisons(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     for comparison in &outcome.compared {
         let result = if comparison.agrees.is_none() { "not compared: " } else { "" };
         let value = format!("{}: {result}{}", escaped(comparison.with.as_bytes()), comparison.meaning);
@@ -363,13 +363,13 @@ fn write_comparisons(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<
 }
 
 /// Writes the digest of the content, and how much of the content could be checked.
-fn write_content_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+fn write_content_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     if outcome.inventory.entries > 0
         && let Some(content) = outcome.content_hex()
     {
         write_row(out, "content", &content)?;
     }
-    if let Some(counts) = outcome.content_counts() {
+    if let Some(counts) = outcome.contents.counts {
         let mut value = format!("the content of {}", counted(counts.checked, "file"));
         if counts.not_checked > 0 {
             let _ = write!(value, "; {} more could not be checked", counts.not_checked);
@@ -385,7 +385,7 @@ fn write_content_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Resul
     Ok(())
 }
 
-fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     for applied in &outcome.rules {
         let mut value = format!("{} ({})", applied.id, escaped(applied.title.as_bytes()));
         for (name, captured) in applied.captures.iter().filter(|(_, captured)| !captured.is_empty()) {
@@ -422,7 +422,7 @@ pub(crate) fn has_no_checksums(outcome: &Outcome) -> bool {
 }
 
 /// Writes which members hold private keys or tokens, because anyone who can read the archive obtains them.
-fn write_secrets(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_secrets(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
     let secrets = &outcome.secrets;
     if secrets.members == 0 {
         return Ok(());
@@ -466,7 +466,12 @@ fn has_same_explanation(first: &Finding, second: &Finding) -> bool {
 }
 
 /// Writes a group of findings that have the same explanation. The explanation is written once, after the first finding.
-fn write_findings(out: &mut dyn TextWriter, findings: &[&Finding], outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_findings(
+    out: &mut dyn TextWriter,
+    findings: &[&Finding],
+    outcome: &Verification,
+    verbose: bool,
+) -> io::Result<()> {
     let count = if verbose { findings.len() } else { MAX_ALIKE.min(findings.len()) };
     let (shown, more) = findings.split_at(count);
     for (index, finding) in shown.iter().enumerate() {
@@ -547,7 +552,7 @@ pub(crate) fn label(name: &str) -> String {
 
 /// Lists the data that this kind of backup never contains, and that must be restored from elsewhere. With `verbose`, it
 /// lists the coverage of all data.
-fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
+fn write_coverage(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
     let is_shown = |status| verbose || status == CoverageStatus::AbsentByDesign;
     let lines: Vec<_> = outcome.coverage.iter().filter(|line| is_shown(line.status)).collect();
     if lines.is_empty() {

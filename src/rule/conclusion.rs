@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{CappedFindings, Finding, Location, escaped_short};
+use veritar_core::{CappedFindings, Finding, Location, escaped_short, normalized};
 use veritar_probe::{ArchiveFiles, ComparedFault};
 
 use crate::catalog::ARCHIVE_ONLY;
@@ -99,6 +99,9 @@ impl RuleEvaluator {
             claim.has_probe && compares_checksums && applied.contains(&(claim.set, claim.root))
         };
         for fault in self.lists.compare(&files, |claims| !claims.iter().any(is_left_to_rules)) {
+            if let Some((list, _)) = fault.member.as_ref().filter(|_| fault.further > 0) {
+                evaluation.further_absent_files.push((normalized(list).into_owned(), fault.further));
+            }
             findings.add(list_finding(fault, &archive));
         }
 
@@ -106,6 +109,7 @@ impl RuleEvaluator {
         evaluation.findings = findings.finish(&archive);
 
         let omitted = self.by_content.omitted();
+        evaluation.has_omitted_members = omitted > 0;
         evaluation.content_findings =
             content_findings(faulty_members, omitted, &applied, &evaluation.findings, self.depth);
         let is_applied = |sets: &[usize]| applied.iter().any(|(set, _)| sets.contains(set));

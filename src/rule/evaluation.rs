@@ -55,6 +55,11 @@ pub struct Evaluation {
     pub findings: Vec<Finding>,
     /// The findings of the automatic content check, except those that a rule has already reported.
     pub content_findings: Vec<Finding>,
+    /// Whether some faulty members are missing from `content_findings`, because many others have the same faults.
+    pub has_omitted_members: bool,
+    /// The normalised path of each checksum list that has one warning about several absent files, and the number of
+    /// those files after the first.
+    pub further_absent_files: Vec<(Vec<u8>, u64)>,
     /// The number of members whose content was checked only by the probes of the applied rule sets.
     pub probed_members: u64,
     /// Whether an applied rule set has compared the members with a checksum list from a sidecar file.

@@ -1,4 +1,4 @@
-//! Turns everything that was read from an archive into its [`Outcome`].
+//! Turns everything that was read from an archive into its [`Verification`].
 //!
 //! This is the last step of a verification. It finishes the rules, collects and grades the findings of all stages, and
 //! decides the verdict.
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use veritar_core::code::{self, Severity};
 use veritar_core::{CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
 use veritar_envelope::Format;
+use veritar_history::{ChainLink, Facts};
 use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
 
@@ -21,6 +22,7 @@ use crate::grading::Grading;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
+use crate::result::{Contents, Verification};
 use crate::settle::ReadOutcome;
 use crate::split::{SplitArchive, put_missing_parts_first};
 use crate::verification::VerifyOptions;
@@ -59,7 +61,7 @@ pub(crate) struct ReadArchive {
 
 impl ReadArchive {
     /// Applies the rules, collects all findings and decides the verdict.
-    pub(crate) fn conclude(mut self, options: &VerifyOptions) -> Outcome {
+    pub(crate) fn conclude(mut self, options: &VerifyOptions) -> Verification {
         let mut verified = self.verified.take().unwrap_or_default();
         let format = self.read_outcome.summary.map(|summary| match self.read_outcome.is_directory {
             true => Format::Folder,
@@ -69,7 +71,8 @@ impl ReadArchive {
 
         // Finish the rules. Only now is it known which rule sets apply.
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
-        if self.omits_unchanged_files()
+        let structure = verified.facts.take_structure();
+        if structure.link == ChainLink::Incremental
             && let Some(evaluator) = &mut verified.evaluator
         {
             evaluator.set_incremental();
@@ -91,6 +94,7 @@ impl ReadArchive {
         if let Some(split) = &self.split {
             split.explain(&mut ungraded);
         }
+        let losses = verified.facts.loss_signs(&ungraded, &evaluation, format, options);
         let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
         // List the settings that made the checks weaker.
@@ -113,21 +117,17 @@ impl ReadArchive {
             compared.push(manifest_comparison(manifest_name, usage, &findings));
         }
 
-        // List the layers. The innermost one also stores how many members were checked, and which are databases.
-        let mut layers = layers(read.layers, format);
-        if format.is_some()
-            && let Some(innermost) = layers.last_mut()
-        {
-            verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
-            verified.counts.store_in(innermost);
-            if format != Some(Format::File) {
-                verified.databases.store_in(innermost, &evaluation.rule_sets);
-            }
-        }
-
-        if let Some(split) = &self.split {
-            split.store_in(&mut layers);
-        }
+        let layers = layers(read.layers, format);
+        verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
+        let parts = self.split.iter().filter(|_| !layers.is_empty()).flat_map(|split| split.parts());
+        let contents = Contents {
+            counts: format.map(|_| verified.counts),
+            databases: match format {
+                None | Some(Format::File) => Vec::new(),
+                Some(_) => verified.databases.into_reported(&evaluation.rule_sets),
+            },
+            parts: parts.map(|part| part.name().to_owned()).collect(),
+        };
 
         #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
         let mut outcome = Outcome {
@@ -155,7 +155,7 @@ impl ReadArchive {
         }
         #[cfg(not(feature = "parity"))]
         drop((self.location, self.records, self.directories));
-        outcome
+        Verification { outcome, contents, facts: Facts { losses, ..structure } }
     }
 
     /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.
@@ -242,12 +242,6 @@ impl ReadArchive {
         let may_be_backup_of_links = members.links > 1;
         let is_error = requires_data(options) && !may_be_backup_of_links;
         Some(if is_error { finding.with_severity(Severity::Error) } else { finding })
-    }
-
-    /// Whether the archive is incremental. The first archive of such a chain has all files, and only gets a note.
-    fn omits_unchanged_files(&self) -> bool {
-        let mut findings = self.read_outcome.findings.iter();
-        findings.any(|finding| finding.code == &code::TAR_INCREMENTAL && finding.severity == Severity::Warning)
     }
 
     /// Whether the archive should have data, but none of its members has any.

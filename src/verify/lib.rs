@@ -64,6 +64,7 @@ mod directory_diff;
 pub mod document;
 mod error;
 mod extract;
+mod facts;
 mod grading;
 mod member_content;
 mod members;
@@ -81,6 +82,7 @@ mod registry;
 mod relaxed;
 #[cfg(feature = "parity")]
 mod repair;
+mod result;
 mod salvaging;
 mod search;
 mod secret_members;
@@ -133,14 +135,15 @@ pub use repair::{
     RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
     errors_in_file, repair, write_salvaged_tar,
 };
+pub use result::{Contents, Verification};
 pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use similar_paths::SimilarPaths;
 pub use split::{
-    PARTS_DETAIL, detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
+    detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
 };
-pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests};
+pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests, verify_with_facts};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the
 // crates that define them.

@@ -488,6 +488,10 @@ impl Sink for FindingCollector<'_> {
         self.sink.hole(bytes)
     }
 
+    fn directory_listing(&mut self, bytes: &[u8]) {
+        self.sink.directory_listing(bytes);
+    }
+
     fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
         self.sink.excess(chunk)
     }

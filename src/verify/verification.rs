@@ -26,6 +26,7 @@ use crate::options::ReadOptions;
 use crate::outcome::{Outcome, Verdict};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
+use crate::result::Verification;
 use crate::severity_overrides::SeverityOverrides;
 use crate::sidecars::add_members;
 use crate::verifier::{Verified, Verifier};
@@ -87,6 +88,18 @@ pub fn verify(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Outcome, Error> {
+    verify_with_facts(archive, options, secrets).map(Verification::into_outcome)
+}
+
+/// Like [`verify()`], but also returns what reports and comparisons with other backups need.
+///
+/// # Errors
+/// Fails if the archive cannot be read at all.
+pub fn verify_with_facts(
+    archive: impl Into<Archive>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Verification, Error> {
     Ok(read_with_sidecars(archive.into(), options, secrets, MemberDigests::Discard)?.conclude(options))
 }
 
@@ -102,7 +115,7 @@ pub fn verify_with_digests(
 ) -> Result<(Outcome, Vec<MemberDigest>), Error> {
     let mut read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Keep)?;
     let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
-    Ok((read.conclude(options), members.unwrap_or_default()))
+    Ok((read.conclude(options).into_outcome(), members.unwrap_or_default()))
 }
 
 /// Says whether a verification keeps a list of all members and their digests.
@@ -276,7 +289,7 @@ pub fn verify_inside(
     inside: &[Vec<u8>],
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
-) -> Result<Vec<Outcome>, Error> {
+) -> Result<Vec<Verification>, Error> {
     read_inside(archive, inside, options, secrets, |innermost, secrets| {
         read_with_sidecars(innermost, options, secrets, MemberDigests::Discard)
     })
@@ -289,7 +302,7 @@ pub(crate) fn read_inside(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<ReadArchive, Error>,
-) -> Result<Vec<Outcome>, Error> {
+) -> Result<Vec<Verification>, Error> {
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
     // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
     // which leaves `None` for the inner archives.

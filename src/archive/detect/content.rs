@@ -199,10 +199,19 @@ fn detect_sql(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Option<
         return None;
     }
     match detect_sql_dump(head) {
+        Some(_) if origin != ContentOrigin::Member && is_heidisql_export(head) => {
+            Some(ContentKind::File(SingleFile::SqlDump))
+        }
         Some(start) if start.program == SqlProgram::Unknown => Some(ContentKind::Script),
         Some(start) if start.offset.is_some() || is_called_dump => Some(ContentKind::File(SingleFile::SqlDump)),
         _ => None,
     }
+}
+
+/// Whether `head` begins an export of a version of HeidiSQL whose last line shows that it is complete.
+fn is_heidisql_export(head: &[u8]) -> bool {
+    let has_line = |start: &[u8]| head.split(|byte| *byte == b'\n').any(|line| line.starts_with(start));
+    has_line(b"-- HeidiSQL ") && has_line(b"/*!40111 SET @OLD_SQL_NOTES")
 }
 
 /// Classifies content that veritar cannot check.

@@ -5,7 +5,6 @@ use base64::prelude::BASE64_STANDARD_NO_PAD;
 use veritar_core::Attribute;
 
 use super::anomaly::AnomalyKind;
-use super::dumpdir::Dumpdir;
 use super::pax::{PaxRecords, parse_decimal, parse_time};
 use super::sparse::PaxSparseMap;
 
@@ -64,7 +63,7 @@ pub(super) struct Overrides {
     pub(super) is_volume: bool,
     pub(super) sparse_map: PaxSparseMap,
     /// The directory listing that `tar --format=posix --listed-incremental` writes.
-    pub(super) dumpdir: Option<Dumpdir>,
+    pub(super) dumpdir: Option<Vec<u8>>,
     pub(super) attributes: Vec<Attribute>,
     pub(super) uid: Option<u64>,
     pub(super) gid: Option<u64>,
@@ -297,7 +296,7 @@ impl Overrides {
                 set_number("the sparse size", &mut self.real_size);
             }
             b"SCHILY.realsize" => set_number("SCHILY.realsize", &mut self.star_real_size),
-            b"GNU.dumpdir" if !is_global => self.dumpdir.get_or_insert_default().feed(value),
+            b"GNU.dumpdir" if !is_global => self.dumpdir = Some(value.to_vec()),
             b"SUN.holesdata" => self.has_solaris_holes = !is_global,
             b"mtime" => {
                 self.mtime = parse_time(value);

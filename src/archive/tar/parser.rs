@@ -90,6 +90,8 @@ pub struct Parser {
     /// The extension headers that have been read for the next member.
     pending: Option<PendingExtensions>,
     extensions: Extensions,
+    /// The directory listing in the pax header of the last member, until the walk takes it.
+    pub(crate) pax_listing: Option<Vec<u8>>,
     /// A reused buffer for the path that consists of the prefix and name fields.
     joined_path: Vec<u8>,
     /// Whether a header has shown that this is a volume of a multi-volume archive. Such a header is either a numbered

@@ -52,6 +52,10 @@ pub trait Sink {
         ControlFlow::Continue(())
     }
 
+    /// Receives the next bytes of the listing of a directory in an incremental archive of GNU tar.
+    #[doc(hidden)]
+    fn directory_listing(&mut self, _bytes: &[u8]) {}
+
     /// Called at the end of the member. `is_complete` is false if content is missing.
     fn end(&mut self, _is_complete: bool) -> ControlFlow<()> {
         ControlFlow::Continue(())

@@ -250,6 +250,9 @@ impl Walk {
 
     /// Reports anomalies, then ends the current member if the parser is past it.
     fn finish_member(&mut self, parser: &mut Parser, sink: &mut dyn Sink) {
+        if let Some(listing) = parser.pax_listing.take() {
+            sink.directory_listing(&listing);
+        }
         self.report_anomalies(parser, sink);
         let has_member_ended = self.is_member_open && !parser.is_inside_member();
         if !has_member_ended || self.action == MemberAction::Stop {
@@ -315,6 +318,7 @@ impl Walk {
                 missing -= (chunk.bytes.len() as u64).min(missing);
                 if let Some((_, dumpdir)) = &mut self.dumpdir {
                     dumpdir.feed(&chunk.bytes);
+                    sink.directory_listing(&chunk.bytes);
                 }
                 if self.action == MemberAction::Read && sink.data(&chunk).is_break() {
                     self.action = MemberAction::Stop;

@@ -3,8 +3,8 @@
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{base_name_str, escaped_short, parent_path_str};
-use veritar_history::document::{ArchiveRecord, Finding, Overall, suggests_data_loss};
-use veritar_history::{SeriesPosition, in_order, plausible_times};
+use veritar_history::document::{ArchiveRecord, Finding, Overall};
+use veritar_history::{SeriesPosition, in_order, plausible_times, suggests_data_loss};
 
 use super::grouping::{File, Group, Member};
 use super::renamed;

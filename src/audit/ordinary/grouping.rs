@@ -75,7 +75,7 @@ impl<'a> File<'a> {
 
     /// Whether GNU tar has marked the archive as one that omits unchanged files.
     fn is_marked_incremental(self) -> bool {
-        self.record().is_some_and(ArchiveRecord::is_incremental)
+        self.record().is_some_and(|record| record.facts().link == veritar_history::ChainLink::Incremental)
     }
 }
 

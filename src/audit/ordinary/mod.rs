@@ -22,7 +22,8 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, human_duration};
-use veritar_history::document::{ArchiveRecord, Overall, suggests_data_loss};
+use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::suggests_data_loss;
 
 use crate::assessment::{AuditOptions, Readiness};
 use crate::record::AuditedArchive as _;

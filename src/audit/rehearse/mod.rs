@@ -40,7 +40,7 @@ use std::time::{Duration, Instant};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, SecretProvider, base_name_str, escaped_path};
 use veritar_history::document::{Overall, Prerequisite, Restored, RestoredTable};
-use veritar_verify::{Archive, Digests, Outcome, PathFilter, ReadOptions, Verdict};
+use veritar_verify::{Archive, Digests, PathFilter, ReadOptions, Verdict, Verification};
 
 use crate::assessment::PartKind;
 use extract::{ExtractError, Extracted, Select, decode_archive, extract_archive};
@@ -251,7 +251,7 @@ impl Rehearsal {
 #[derive(Clone, Copy)]
 pub struct VerifiedArchive<'a> {
     /// The result of the verification.
-    pub outcome: &'a Outcome,
+    pub outcome: &'a Verification,
     /// How long the verification took.
     pub duration: Duration,
     /// Opens the archive again.
@@ -319,7 +319,7 @@ pub fn rehearse(
 
 /// Returns the findings that kept an archive from passing its verification, as errors. These include the warnings if
 /// the errors alone do not explain the verdict, which happens with `--fail-on warning`.
-fn reasons_for_verdict(outcome: &Outcome) -> Vec<Finding> {
+fn reasons_for_verdict(outcome: &Verification) -> Vec<Finding> {
     let is_due_to_errors = Verdict::of(&outcome.findings, false) == outcome.verdict;
     let threshold = if is_due_to_errors { Severity::Error } else { Severity::Warning };
     let reasons = outcome.findings.iter().filter(|finding| finding.severity >= threshold);
@@ -446,7 +446,7 @@ mod tests {
     use std::io::Cursor;
 
     use veritar_core::KnownSecrets;
-    use veritar_verify::{VerifyOptions, verify};
+    use veritar_verify::{VerifyOptions, verify_with_facts};
 
     use super::*;
 
@@ -470,7 +470,7 @@ mod tests {
     fn copy(verified: &[u8], found: &[u8], max_bytes: usize) -> Result<Vec<u8>, Failure> {
         let open = |tar: &[u8]| Archive::from_reader("backup.tar", Cursor::new(tar.to_vec()));
         let mut secrets = KnownSecrets::default();
-        let outcome = verify(open(verified), &VerifyOptions::default(), &mut secrets).unwrap();
+        let outcome = verify_with_facts(open(verified), &VerifyOptions::default(), &mut secrets).unwrap();
         let archive = VerifiedArchive { outcome: &outcome, duration: Duration::ZERO, open: &|| open(found) };
 
         let directory = tempfile::tempdir().unwrap();

@@ -37,6 +37,8 @@ const USED_DATABASES: &str = "SELECT name FROM (SELECT table_schema AS name FROM
 /// `$code` has the statements without comments, strings, rows and the queries of views. `$named` has a line for each
 /// database that a statement selects, creates or drops, or that qualifies a name. It has the line `?` for a statement
 /// whose target cannot be read, such as the client's `source` or a `USE` that continues in the next line.
+///
+/// The queries of views are kept if the dump has an event, because that runs by itself and can write through a view.
 const FIND_MYSQL_TARGETS: &str = include_str!("mysql_targets.sh");
 
 /// A dump or database in the directory that the first step has filled.

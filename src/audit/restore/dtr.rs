@@ -20,7 +20,7 @@ pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
 
     let mut steps = Vec::new();
     if let Some(dtr) = set.dtr.filter(|_| set.target.dtr_node.is_none()) {
-        steps.extend([check_ports(set.dtr_ports()), remove(dtr, set)]);
+        steps.extend([check_ports(set.dtr_ports()), remove(dtr, set, &storage)]);
     }
     let images = set.images.map(|images| storage.unpack(images));
     let metadata = set.dtr.map(|dtr| restore(dtr, set, &storage));
@@ -67,7 +67,7 @@ fn check_ports(ports: DtrPorts) -> PlannedRestoreStep {
 
 /// Returns the step that destroys the old replica, but only if this engine has it. `destroy` acts through UCP, so it
 /// could otherwise hit the live cluster during a trial restore. It may also fail if there is no replica.
-fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>) -> PlannedRestoreStep {
+fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
     let (replica, image) = (replica(set), Image::of(ProductImage::Dtr, dtr));
     let mut commands = vec![
         "names=$(docker container ls --all --filter name=dtr- --format '{{.Names}}')".to_owned(),
@@ -83,7 +83,13 @@ fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>) -> PlannedRestoreStep {
         commands.extend(images.setup_commands());
         commands.push(stop_if(
             &format!("test -e {images}"),
-            "this would delete images that have no backup; run `veritar backup images` first",
+            "this would delete the images; run `veritar backup images` first, and include that part",
+        ));
+    } else if let Some(images) = surviving_images(set, storage) {
+        commands.extend(images.setup_commands());
+        commands.push(stop_if(
+            &format!("ls -d {images} 2> /dev/null"),
+            "these images are in the way; move them, or keep them and restore with `--parts dtr`",
         ));
     }
     commands.push(format!(
@@ -98,6 +104,18 @@ fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>) -> PlannedRestoreStep {
         commands,
         check: Some("no other node has a replica of the old DTR; if one does, destroy that replica too".to_owned()),
         ..PlannedRestoreStep::default()
+    }
+}
+
+/// Returns the directory of the images if `destroy` leaves it in place. The images could then not be unpacked, which
+/// must be noticed while DTR still runs.
+fn surviving_images(set: ClusterRestore<'_>, storage: &Storage<'_>) -> Option<RestorePath> {
+    match storage {
+        Storage::Volume(name) if *name != default_volume(set) => {
+            Some(RestorePath::in_data_root(&format!("/volumes/{name}/_data/docker")))
+        }
+        Storage::HostPath(path) => Some(RestorePath::at(path).with_suffix("/docker")),
+        _ => None,
     }
 }
 

@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 
 use veritar_core::{SecretProvider, code, escaped_path};
 use veritar_history::document::{Receipt, VerifiedBytes, named_series};
-use veritar_verify::{Layer, Outcome, ParityLayout, Verdict};
+use veritar_verify::{Layer, ParityLayout, Verdict, Verification};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
@@ -59,7 +59,7 @@ pub struct BackupResult {
     /// The receipt, which describes the run whether it succeeded or not.
     pub receipt: Receipt,
     /// The result of the verifier, or `None` if the run ended before there was one.
-    pub outcome: Option<Outcome>,
+    pub outcome: Option<Verification>,
     /// The archive, if it was published.
     pub published: Option<PublishedArchive>,
     /// The failed archive, or its report if there is no archive.
@@ -448,7 +448,7 @@ fn check_verdict_and_encryption(format: ProductFormat, result: &mut BackupResult
 }
 
 /// Returns whether the archive is an encrypted OpenPGP message, as opposed to one that is only signed.
-fn is_encrypted(outcome: &Outcome) -> bool {
+fn is_encrypted(outcome: &Verification) -> bool {
     let has_cipher = |layer: &Layer| layer.details.iter().any(|(name, _)| *name == "cipher");
     outcome.layers.iter().any(|layer| layer.format == "openpgp" && has_cipher(layer))
 }
@@ -456,7 +456,7 @@ fn is_encrypted(outcome: &Outcome) -> bool {
 /// Returns whether the archive is certainly not encrypted. That is the case if it is not an OpenPGP message at all, or
 /// if it is a message that passed verification and has no cipher. In a message that did not pass, damage may have
 /// hidden the cipher.
-fn is_known_unencrypted(outcome: &Outcome) -> bool {
+fn is_known_unencrypted(outcome: &Verification) -> bool {
     let has_no_message = outcome.layers.iter().all(|layer| layer.format != "openpgp");
     has_no_message || (outcome.verdict == Verdict::Pass && !is_encrypted(outcome))
 }

@@ -20,7 +20,7 @@ use veritar_archive::PackError;
 use veritar_core::SecretProvider;
 use veritar_history::document::VerifiedBytes;
 use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
-use veritar_verify::{Archive, Outcome, VerifyOptions, verify};
+use veritar_verify::{Archive, Verification, VerifyOptions, verify_with_facts};
 
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
 use crate::error::BackupError;
@@ -49,7 +49,7 @@ pub(super) struct StreamResult {
     /// The number of bytes that the product wrote, before compression and encryption.
     pub(super) product_bytes: u64,
     /// The result of the verifier, which also runs on an incomplete archive.
-    pub(super) outcome: Result<Outcome, BackupError>,
+    pub(super) outcome: Result<Verification, BackupError>,
 }
 
 /// Passes what `write_archive` writes through the encoder into `writer`, and to the verifier.
@@ -66,7 +66,7 @@ pub(super) fn stream(
 
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("verify".to_owned());
-        let verifier = match builder.spawn_scoped(scope, move || verify(archive, options.verify, secrets)) {
+        let verifier = match builder.spawn_scoped(scope, move || verify_with_facts(archive, options.verify, secrets)) {
             Ok(verifier) => verifier,
             Err(error) => {
                 let message = format!("failed to start a thread: {error}; check the limits for processes and memory");

@@ -260,6 +260,7 @@ impl<'a> WitnessConditions<'a> {
 
         candidates
             .retain(|newer| !is_much_smaller(&newer.receipt, old) && !is_much_smaller(&newer.receipt, chain.base));
+        candidates.retain(|newer| !chain.has_outgrown(old, &newer.receipt));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::Larger);
         }

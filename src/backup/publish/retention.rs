@@ -251,9 +251,13 @@ impl Pruner {
                 [KeepReason::PossibleLoss] => describe_possible_loss(receipt, plan),
                 _ => continue,
             };
+            let files = if receipt.is_incremental() {
+                "this chain of archives and its receipts"
+            } else {
+                "this archive and its receipt"
+            };
             expired.warnings.push(format!(
-                "{} is kept although it has expired, because {doubt}; check them, then delete this archive and its \
-                 receipt",
+                "{} is kept although it has expired, because {doubt}; check them, then delete {files}",
                 escaped_path(&path_of(receipt))
             ));
         }

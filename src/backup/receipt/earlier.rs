@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use veritar_core::code::Severity;
 use veritar_core::escaped_message;
-use veritar_history::document::{Finding, LossEvidence, Receipt};
+use veritar_history::LossEvidence;
+use veritar_history::document::{Finding, Receipt};
 
 /// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]

@@ -20,7 +20,7 @@ use veritar_history::document::Overall;
 use veritar_io::ArchivePath;
 use veritar_report::{TextOutput, TextWriter, empty_directory};
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
-use veritar_verify::{Archive, FoundArchives, Outcome, Progress, Verdict, VerifyOptions};
+use veritar_verify::{Archive, FoundArchives, Progress, Verdict, Verification, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
@@ -405,7 +405,7 @@ fn verified_archive<'a>(
     Err(Box::new(Rehearsal { error: Some(error), ..Rehearsal::new(&name, "not read") }))
 }
 
-fn is_postgres_dump(outcome: &Outcome) -> bool {
+fn is_postgres_dump(outcome: &Verification) -> bool {
     outcome.rules.first().is_some_and(|rules| rules.id == "postgres-dump")
 }
 

@@ -11,14 +11,15 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use veritar_io::ArchivePath;
-use veritar_verify::{Archive, Error, FolderChecksums, Outcome, Progress, VerifyOptions, verify_inside};
+use veritar_verify::{
+    Archive, Error, Exclusions, FolderChecksums, Progress, Verification, VerifyOptions, verify_inside,
+};
 
 use crate::cli::args::RunArgs;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
-use veritar_verify::Exclusions;
 
 /// Archives up to this size are verified on one thread each.
 const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
@@ -50,7 +51,7 @@ pub(crate) struct Batch {
 
 /// The result of verifying one archive file.
 pub(crate) struct Verified {
-    pub(crate) outcomes: Result<Vec<Outcome>, Error>,
+    pub(crate) outcomes: Result<Vec<Verification>, Error>,
     /// How long the verification took.
     pub(crate) time: Duration,
 }
@@ -81,7 +82,7 @@ impl Batch {
         Verified { outcomes, time: started.elapsed() }
     }
 
-    fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Outcome>, Error> {
+    fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Verification>, Error> {
         let archive = Archive::of(path)
             .sharing(&self.checksums)
             .excluding(&self.exclusions)

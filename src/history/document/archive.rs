@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
 
 use super::{Database, Overall, RegistryBlobs, TextOrBytes};
+use crate::facts::Facts;
 
 /// One archive. If it could not be read, only `source`, `verdict` and `error` are meaningful.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -73,6 +74,9 @@ pub struct ArchiveRecord {
     /// the backup of a product that restores its databases itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<Database>,
+    /// The facts by which backups are compared. Records of earlier releases have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub facts: Option<Facts>,
     /// The private keys and tokens in the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<Secrets>,
@@ -370,6 +374,12 @@ impl Finding {
     /// Returns the code of a warning. Returns `None` for other findings, and for codes that this version does not know.
     pub fn warning_code(&self) -> Option<&'static Code> {
         code::find(&self.code).filter(|_| self.severity == Severity::Warning)
+    }
+
+    /// Returns the path of the member that the finding is about, in the form of [`Database::member`].
+    pub(crate) fn member_path(&self) -> Vec<u8> {
+        let path = self.entry.clone().and_then(|path| path.into_bytes().ok()).unwrap_or_default();
+        veritar_core::normalized(&path).into_owned()
     }
 
     /// Returns the escaped path of the member that the finding is about, unless the message already names it.

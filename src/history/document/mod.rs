@@ -8,27 +8,23 @@ mod archive;
 mod archive_origin;
 mod blobs;
 mod database;
-mod database_states;
-mod incremental;
 mod lineage;
-mod loss;
+mod legacy;
 mod receipt;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;
 mod series;
-mod undated_path;
 
 use std::borrow::Cow;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
+pub use crate::text_or_bytes::TextOrBytes;
 pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
     ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
@@ -36,7 +32,6 @@ pub use archive::{
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 pub use database::{Database, DatabaseKind};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
-pub use loss::{LossEvidence, suggests_data_loss};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_sizes::{is_much_smaller, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
@@ -168,48 +163,6 @@ impl Overall {
             Self::Fail => "fail",
             Self::Inconclusive => "inconclusive",
             Self::Error => "error",
-        }
-    }
-}
-
-/// Text, or bytes that are not valid UTF-8.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged)]
-pub enum TextOrBytes<'a> {
-    /// Valid UTF-8.
-    Text(Cow<'a, str>),
-    /// Bytes that are not valid UTF-8.
-    Bytes {
-        /// The bytes in base64.
-        bytes: String,
-    },
-}
-
-impl<'a> TextOrBytes<'a> {
-    /// Borrows `bytes` as text if they are valid UTF-8, and encodes them in base64 otherwise.
-    pub fn of(bytes: &'a [u8]) -> Self {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => Self::Text(Cow::Borrowed(text)),
-            Err(_) => Self::Bytes { bytes: BASE64_STANDARD.encode(bytes) },
-        }
-    }
-
-    /// Copies any borrowed text.
-    pub fn into_owned(self) -> TextOrBytes<'static> {
-        match self {
-            Self::Text(text) => TextOrBytes::Text(Cow::Owned(text.into_owned())),
-            Self::Bytes { bytes } => TextOrBytes::Bytes { bytes },
-        }
-    }
-
-    /// Returns the original bytes.
-    ///
-    /// # Errors
-    /// Fails if the base64 encoding is invalid.
-    pub fn into_bytes(self) -> Result<Vec<u8>, String> {
-        match self {
-            Self::Text(text) => Ok(text.into_owned().into_bytes()),
-            Self::Bytes { bytes } => BASE64_STANDARD.decode(bytes).map_err(|error| format!("invalid base64: {error}")),
         }
     }
 }

@@ -11,8 +11,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
-use super::loss::findings_for_retention;
 use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
+use crate::facts::ChainLink;
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
 /// format.
@@ -260,11 +260,10 @@ impl Receipt {
         self.ran = Vec::new();
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
-                let findings = findings_for_retention(std::mem::take(&mut archive.findings));
+                let facts = Some(archive.facts().into_owned());
                 let databases = std::mem::take(&mut archive.databases);
-                let relaxed = std::mem::take(&mut archive.relaxed);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
-                *archive = ArchiveRecord { bytes, accounts, findings, databases, relaxed, ..ArchiveRecord::default() };
+                *archive = ArchiveRecord { bytes, accounts, databases, facts, ..ArchiveRecord::default() };
             }
         }
         self
@@ -339,6 +338,16 @@ impl Receipt {
             facts.insert("machine".to_owned(), machine.id.clone());
         }
         facts
+    }
+
+    /// Whether a restore of the archive also needs earlier archives.
+    pub fn is_incremental(&self) -> bool {
+        self.archive_facts().link == ChainLink::Incremental
+    }
+
+    /// Whether the archive is incremental, or the receipt cannot rule that out.
+    pub fn may_be_incremental(&self) -> bool {
+        self.archive_facts().link != ChainLink::Full
     }
 
     /// Whether the archive passed.

@@ -13,7 +13,7 @@ use super::{LockInfo, Receipt, VerifiedBytes};
 pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
 
 /// The warning that takes the place of a report that does not fit into the receipt.
-const REPORT_OMITTED: &str = "the verification report was omitted because it is too large";
+pub(super) const REPORT_OMITTED: &str = "the verification report was omitted because it is too large";
 
 impl Receipt {
     /// Puts the backup into the series that the user has named. Such a series belongs to all machines.
@@ -39,11 +39,6 @@ impl Receipt {
         short.report = None;
         short.warnings.push(REPORT_OMITTED.to_owned());
         serialize(&short)
-    }
-
-    /// Whether the archive was verified, but its report did not fit into the receipt.
-    pub(super) fn is_report_omitted(&self) -> bool {
-        self.warnings.iter().any(|warning| warning == REPORT_OMITTED)
     }
 
     /// Records a fact about the backup, such as its host.

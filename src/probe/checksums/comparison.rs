@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Limits, base_name, escaped_short, hex, normalized, parent_path, split_path, to_usize};
+use veritar_core::{Limits, base_name, escaped_short, hex, normalized, parent_path, split_path, to_u64, to_usize};
 
 use super::disk::{Disk, RestoredFile};
 use super::packed_backups::without_packed_backups;
@@ -482,19 +482,20 @@ impl Faults {
 
     /// Adds a note that says why files of the list at `path` and `offset` were not compared.
     pub(super) fn add_not_compared(&mut self, path: &[u8], offset: u64, message: String) {
-        self.add_at(&code::CHECKSUM_NOT_COMPARED, Severity::Info, path, offset, message);
+        self.push(Self::fault_at(&code::CHECKSUM_NOT_COMPARED, Severity::Info, path, offset, message));
     }
 
-    /// Adds a warning that files of the list at `path` and `offset` are not in the archive.
-    pub(super) fn add_possibly_lost(&mut self, path: &[u8], offset: u64, message: String) {
-        self.add_at(&code::CHECKSUM_MISSING, Severity::Warning, path, offset, message);
+    /// Adds one warning that this many `files` of the list at `path` and `offset` are not in the archive.
+    pub(super) fn add_possibly_lost(&mut self, path: &[u8], offset: u64, files: usize, message: String) {
+        let fault = Self::fault_at(&code::CHECKSUM_MISSING, Severity::Warning, path, offset, message);
+        self.push(ComparedFault { further: to_u64(files).saturating_sub(1), ..fault });
     }
 
-    fn add_at(&mut self, code: &'static Code, severity: Severity, path: &[u8], offset: u64, message: String) {
+    fn fault_at(code: &'static Code, severity: Severity, path: &[u8], offset: u64, message: String) -> ComparedFault {
         let mut fault = ComparedFault::new(code, message);
         fault.member = Some((path.to_vec(), Some(offset)));
         fault.fault.severity = Some(severity);
-        self.push(fault);
+        fault
     }
 
     pub(super) fn into_kept(self) -> Vec<ComparedFault> {

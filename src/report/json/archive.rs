@@ -19,7 +19,7 @@ use veritar_history::document::{
     TextOrBytes, Tool,
 };
 use veritar_rule::AppliedRuleSet;
-use veritar_verify::{ByteCounts, Comparison, MemberCounts, Outcome, PARTS_DETAIL};
+use veritar_verify::{ByteCounts, Comparison, MemberCounts, Verification};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
@@ -59,13 +59,13 @@ pub(crate) fn is_document(input: impl io::Read) -> bool {
     tool.is_this() && (archives.is_some() || series.is_some())
 }
 
-fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
+fn outcome_record(outcome: &Verification) -> ArchiveRecord {
     let time = |seconds: i64| Timestamp::from_second(seconds).ok();
     let has_members = outcome.totals.is_some();
     ArchiveRecord {
         source: outcome.source.clone(),
         bytes: outcome.bytes,
-        parts: outcome.parts().into_iter().map(str::to_owned).collect(),
+        parts: outcome.contents.parts.clone(),
         made: outcome.backup_time().and_then(time),
         newest_member: outcome.newest_member.and_then(time),
         modified: outcome.modified.and_then(time),
@@ -76,9 +76,11 @@ fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
         layers: outcome.layers.iter().map(layer).collect(),
         inventory: has_members.then(|| inventory(outcome)),
         content_checks: outcome
-            .content_counts()
+            .contents
+            .counts
             .map(|counts| ContentChecks { checked: counts.checked, not_checked: counts.not_checked }),
-        databases: outcome.databases(),
+        databases: outcome.contents.databases.clone(),
+        facts: Some(outcome.facts.clone()),
         secrets: has_members.then(|| secrets(outcome)),
         blobs: outcome.blobs.clone(),
         accounts: outcome.totals.map(accounts),
@@ -95,26 +97,19 @@ fn compared(comparison: &Comparison) -> Compared {
 }
 
 fn layer(layer: &veritar_verify::Layer) -> Layer {
-    // The innermost layer has no integrity status. Its details are the counts of checked members and the list of
-    // databases, which the record has in separate fields.
-    let details: &[_] = if layer.integrity.is_some() { &layer.details } else { &[] };
     Layer {
         format: Cow::Borrowed(layer.format),
         integrity: layer.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
-        details: details
-            .iter()
-            .filter(|(name, _)| *name != PARTS_DETAIL)
-            .map(|(name, value)| (Cow::Borrowed(*name), value.clone()))
-            .collect(),
+        details: layer.details.iter().map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
     }
 }
 
-fn inventory(outcome: &Outcome) -> Inventory {
+fn inventory(outcome: &Verification) -> Inventory {
     let MemberCounts { files, directories, links, others, content_bytes, .. } = outcome.inventory;
     Inventory { files, directories, links, others, content_bytes }
 }
 
-fn secrets(outcome: &Outcome) -> Secrets {
+fn secrets(outcome: &Verification) -> Secrets {
     let member = |member: &veritar_verify::SecretMember| SecretMember {
         entry: TextOrBytes::of(&member.path).into_owned(),
         what: member.what.iter().copied().map(Cow::Borrowed).collect(),

@@ -13,7 +13,7 @@ use anstyle::Style;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, human_bytes};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::{Integrity, Layer, Outcome};
+use veritar_verify::{Integrity, Layer, Verification};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
 use crate::text::{
@@ -29,7 +29,7 @@ const PASS_LINES: usize = 5;
 /// The name of the archive is never shortened to fewer characters than this.
 const MIN_NAME_COLUMNS: usize = 20;
 
-pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let warnings = warnings(outcome);
     let result = match warnings.len() {
         0 => "no problems found".to_owned(),
@@ -71,11 +71,11 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Res
 }
 
 /// Writes the single line for an archive that passes as one of many.
-pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let mut ids: Vec<&str> = outcome.rules.iter().map(|set| set.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
     ids.dedup();
     let mut results = vec![human_bytes(outcome.bytes)];
-    if let count @ 2.. = outcome.parts().len() {
+    if let count @ 2.. = outcome.contents.parts.len() {
         results.push(counted(count, "part"));
     }
     let condition = doubt(outcome).unwrap_or_else(|| "intact".to_owned());
@@ -95,14 +95,14 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io
 }
 
 /// Returns the text after the verdict on an intact archive that no rules match.
-pub(crate) fn unknown_result(outcome: &Outcome) -> String {
+pub(crate) fn unknown_result(outcome: &Verification) -> String {
     match warnings(outcome).len() {
         0 => "intact, but no rules match it".to_owned(),
         count => format!("intact ({}), but no rules match it", counted(count, "warning")),
     }
 }
 
-pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     write_verdict(out, outcome, &unknown_result(outcome))?;
 
     let rows = vec![Row::new("checked", &checks_made(outcome)), Row::new("not checked", &not_checked(outcome))];
@@ -110,12 +110,12 @@ pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Outcome) -> io::
     write_rows(out, rows, 0)
 }
 
-fn warnings(outcome: &Outcome) -> Vec<&Finding> {
+fn warnings(outcome: &Verification) -> Vec<&Finding> {
     outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).collect()
 }
 
 /// Writes the first line. If it is too long, the beginning of the archive's path is left out.
-fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> io::Result<()> {
+fn write_verdict(out: &mut dyn TextWriter, outcome: &Verification, result: &str) -> io::Result<()> {
     let verdict = styled_verdict(outcome.verdict.into());
     let other_columns = columns(&format!("{verdict} : {result}"));
     let room = out.width().unwrap_or(USUAL_WIDTH).saturating_sub(other_columns).max(MIN_NAME_COLUMNS);
@@ -129,7 +129,7 @@ fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> i
 }
 
 /// Lists the checks that were made, the strongest evidence first. The parts of a split archive precede them.
-pub fn checks_made(outcome: &Outcome) -> Vec<String> {
+pub fn checks_made(outcome: &Verification) -> Vec<String> {
     let mut checks = Vec::from_iter(describe_parts(outcome));
     if outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD) {
         checks.push("signature".to_owned());
@@ -138,7 +138,7 @@ pub fn checks_made(outcome: &Outcome) -> Vec<String> {
         checks.push(compared_with(&comparison.with, &outcome.source));
     }
     checks.extend(outcome.layers.iter().filter_map(|layer| layer_check(layer, outcome)));
-    if let Some(counts) = outcome.content_counts().filter(|counts| counts.checked > 0) {
+    if let Some(counts) = outcome.contents.counts.filter(|counts| counts.checked > 0) {
         checks.push(format!("format of {}", counted(counts.checked, "file")));
     }
     checks
@@ -155,7 +155,7 @@ fn compared_with(path: &str, archive: &str) -> String {
     }
 }
 
-fn layer_check(layer: &Layer, outcome: &Outcome) -> Option<String> {
+fn layer_check(layer: &Layer, outcome: &Verification) -> Option<String> {
     match (layer.format, layer.integrity) {
         ("age", Some(Integrity::Verified)) => Some("age integrity".to_owned()),
         ("openpgp", Some(Integrity::Verified)) => Some("OpenPGP integrity".to_owned()),
@@ -168,7 +168,7 @@ fn layer_check(layer: &Layer, outcome: &Outcome) -> Option<String> {
 }
 
 /// Lists the rule sets that say what the archive must contain.
-fn rule_sets(outcome: &Outcome) -> Vec<String> {
+fn rule_sets(outcome: &Verification) -> Vec<String> {
     let mut names = Vec::new();
     for applied in outcome.rules.iter().filter(|applied| applied.id != ARCHIVE_ONLY) {
         let name = format!("{} ({})", applied.id, escaped(applied.title.as_bytes()));
@@ -180,13 +180,13 @@ fn rule_sets(outcome: &Outcome) -> Vec<String> {
 }
 
 /// Lists what the verdict does not cover, the most important first.
-fn not_checked(outcome: &Outcome) -> Vec<String> {
+fn not_checked(outcome: &Verification) -> Vec<String> {
     let mut gaps = Vec::new();
     if rule_sets(outcome).is_empty() {
         gaps.push("whether files are missing".to_owned());
     }
     gaps.extend(missing_checksums(outcome).map(str::to_owned));
-    if let Some(counts) = outcome.content_counts().filter(|counts| counts.not_checked > 0) {
+    if let Some(counts) = outcome.contents.counts.filter(|counts| counts.not_checked > 0) {
         gaps.push(format!("content of {}", counted(counts.not_checked, "file")));
     }
     if outcome.findings.iter().any(|finding| *finding.code == code::IMAGE_NOT_UNPACKED) {
@@ -199,12 +199,12 @@ fn not_checked(outcome: &Outcome) -> Vec<String> {
 }
 
 /// Names what cannot be checked if the archive is a tar that no checksum covers.
-pub fn missing_checksums(outcome: &Outcome) -> Option<&'static str> {
+pub fn missing_checksums(outcome: &Verification) -> Option<&'static str> {
     has_no_checksums(outcome).then_some("changed bytes (tar has no checksums)")
 }
 
 /// Describes the data that this kind of backup never contains.
-fn not_included(outcome: &Outcome) -> Option<Row> {
+fn not_included(outcome: &Verification) -> Option<Row> {
     let absent = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign);
     let names: Vec<String> = absent.map(|line| escaped(line.data.as_bytes()).to_string()).collect();
     // The names can contain commas.

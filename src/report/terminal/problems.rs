@@ -12,7 +12,7 @@ use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
-use veritar_history::document::suggests_data_loss;
+use veritar_history::suggests_data_loss;
 use veritar_verify::{Outcome, Verdict};
 
 use crate::cause::{first_damage, follows_from};

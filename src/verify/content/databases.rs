@@ -1,18 +1,10 @@
 //! Lists the members that are dumps or databases, so that an audit can say how to restore them.
-//!
-//! Like the counts of checked members, the list is stored as text in the [details](Layer::details) of the innermost
-//! layer. A new field in [`Outcome`] would break programs that build that struct with a literal.
 
 use veritar_archive::SingleFile;
 use veritar_core::{Finding, MAX_PATH_BYTES, normalized};
 use veritar_history::document::{Database, DatabaseKind};
 use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
 use veritar_rule::{ARCHIVE_ONLY, AppliedRuleSet};
-
-use crate::outcome::{Layer, Outcome};
-
-/// The key under which each member is stored in the details of the layer.
-const DETAIL: &str = "database";
 
 /// The rule sets that describe one dump or snapshot, which may be stored among other files.
 const SETS_OF_ONE_DUMP: [&str; 2] = [POSTGRES_DUMP_RULES, "etcd-snapshot"];
@@ -76,26 +68,13 @@ impl DatabaseList {
         self.0.first()
     }
 
-    /// Stores the list in the layer that holds the members. The databases in the backup of a product such as GitLab are
+    /// Returns the list for the report on the archive. The databases in the backup of a product such as GitLab are
     /// left out, because the product restores them itself.
-    pub(crate) fn store_in(&self, layer: &mut Layer, rules: &[AppliedRuleSet]) {
+    pub(crate) fn into_reported(self, rules: &[AppliedRuleSet]) -> Vec<Database> {
         let is_of_product = |set: &AppliedRuleSet| {
             let is_built_in = veritar_rule::find_built_in(&set.id).is_some();
             is_built_in && set.id != ARCHIVE_ONLY && !SETS_OF_ONE_DUMP.contains(&&*set.id)
         };
-        if !rules.iter().any(is_of_product) {
-            let texts = self.0.iter().filter_map(|database| serde_json::to_string(database).ok());
-            layer.details.extend(texts.map(|text| (DETAIL, text)));
-        }
-    }
-}
-
-impl Outcome {
-    /// Returns the first members that are dumps or databases.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn databases(&self) -> Vec<Database> {
-        let details = self.layers.last().into_iter().flat_map(|layer| &layer.details);
-        details.filter(|(name, _)| *name == DETAIL).filter_map(|(_, text)| serde_json::from_str(text).ok()).collect()
+        if rules.iter().any(is_of_product) { Vec::new() } else { self.0 }
     }
 }

@@ -9,7 +9,8 @@ use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, HEA
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::TrustPolicy;
-use veritar_history::document::{Database, suggests_data_loss};
+use veritar_history::document::Database;
+use veritar_history::suggests_data_loss;
 use veritar_io::{CHUNK_BYTES, Source};
 use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
@@ -21,6 +22,7 @@ use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions};
 use crate::reader::{ArchiveReader, GzipDecoding};
+use crate::result::Verification;
 use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
 use crate::verification::{MemberDigests, VerifyOptions, read_opened};
@@ -200,7 +202,7 @@ impl InnerArchive {
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();
-        let outcome = read.conclude(options);
+        let Verification { outcome, contents, facts } = read.conclude(options);
         let database = match is_single_file {
             true => only_file.map(|database| Database { is_packed: true, ..database }),
             false => databases::from_inner_rules(&outcome.rules, &outcome.findings),
@@ -208,9 +210,10 @@ impl InnerArchive {
 
         let is_about_no_data = |finding: &Finding| [&code::TAR_NO_FILES, &code::TAR_NO_MEMBERS].contains(&finding.code);
         let has_data = !outcome.findings.iter().any(is_about_no_data);
-        let not_checked = outcome.content_counts().map_or(0, |counts| counts.not_checked);
+        let not_checked = contents.counts.map_or(0, |counts| counts.not_checked);
         let counts = ContentCounts { checked: 1, not_checked };
-        let mut result = MemberResult { has_data, is_encrypted, counts, database, ..MemberResult::default() };
+        let facts = Some(Box::new(facts));
+        let mut result = MemberResult { has_data, is_encrypted, counts, database, facts, ..MemberResult::default() };
 
         // Each finding is dropped, or becomes a fault of the member: either damage, or a sign that files are missing.
         let mut damage = Vec::new();

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
 use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
+use veritar_history::Facts;
 use veritar_history::document::Database;
 use veritar_io::zeros;
 use veritar_probe::{
@@ -52,6 +53,8 @@ pub(crate) struct MemberResult {
     pub(crate) decoded_start: Option<Vec<u8>>,
     /// The description of a member that is a dump or a database.
     pub(crate) database: Option<Database>,
+    /// The facts about a member that was verified like an archive.
+    pub(crate) facts: Option<Box<Facts>>,
 }
 
 impl MemberResult {

@@ -33,6 +33,7 @@ use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::outcome::{MemberCounts, Outcome, Verdict};
+use crate::result::{Contents, Verification};
 use crate::settle::ComparedRecords;
 use crate::severity_overrides::SeverityOverrides;
 use crate::verification::{VerifyOptions, read_inside, verify};
@@ -104,7 +105,17 @@ pub struct Extraction {
     pub outcome: Outcome,
     /// The outcomes of the archives around an inner archive, outermost first.
     #[doc(hidden)]
-    pub outer: Vec<Outcome>,
+    pub outer: Vec<Verification>,
+    contents: Contents,
+}
+
+impl Extraction {
+    /// Returns the results for all archives, outermost first.
+    #[doc(hidden)]
+    pub fn verifications(&self) -> impl Iterator<Item = Verification> {
+        let innermost = Verification { contents: self.contents.clone(), ..self.outcome.clone().into() };
+        self.outer.iter().cloned().chain([innermost])
+    }
 }
 
 /// The reason why an extraction could not be attempted or finished. Nothing has been extracted.
@@ -190,7 +201,9 @@ pub fn extract(
     let archive = archive.into();
     let reopener = archive.reopener();
     let again = reopener.as_ref().map(|reopen| reopen as &dyn Fn() -> Archive);
-    extract_into(&staging, ArchiveInput { archive, again }, options, secrets)
+    let mut extraction = extract_into(&staging, ArchiveInput { archive, again }, options, secrets)?;
+    extraction.contents.describe_in(&mut extraction.outcome);
+    Ok(extraction)
 }
 
 /// Prepares an extraction to `target`.
@@ -309,9 +322,11 @@ impl<'a> ExtractionJob<'a> {
         if let (Some(open), Some(outermost)) = (again, outer.first_mut()) {
             self.accept_usual_padding(outermost, open, secrets)?;
         }
-        let Some(mut outcome) = outer.pop() else { unreachable!("the outermost archive always has an outcome") };
+        let Some(Verification { mut outcome, contents, .. }) = outer.pop() else {
+            unreachable!("the outermost archive always has an outcome")
+        };
         // An inner archive is no better than the archives around it.
-        outcome.findings.splice(..0, outer.iter().flat_map(errors).cloned());
+        outcome.findings.splice(..0, outer.iter().flat_map(|outer| errors(outer)).cloned());
         outcome.judge(&options);
 
         let is_acceptable = outcome.verdict == Verdict::Pass || self.policy == Policy::Salvage;
@@ -319,7 +334,7 @@ impl<'a> ExtractionJob<'a> {
         if tree.is_none() && outcome.verdict == Verdict::Pass {
             outcome.verdict = Verdict::Inconclusive;
         }
-        Ok(Pass { extraction: Extraction { extracted: None, outcome, outer }, tree })
+        Ok(Pass { extraction: Extraction { extracted: None, outcome, outer, contents }, tree })
     }
 
     /// Returns the options of `veritar verify --rules none`, without digests of the members.

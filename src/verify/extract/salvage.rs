@@ -26,6 +26,7 @@ use crate::options::ReadOptions;
 use crate::repair::{
     Certainty, ExpectedMembers, NewArchive, NewFile, RepairChange, RepairError, RepairRequest, Repaired, repair,
 };
+use crate::result::Contents;
 use crate::split::SplitArchive;
 
 /// The name of a single file that is salvaged from a stream.
@@ -196,9 +197,13 @@ fn copy_single_file<'a>(
     }
     tree.unpacker.end();
 
-    let mut outcome = ReadArchive { is_for_extraction: true, ..ReadArchive::default() }.conclude(&job.verify_options());
+    let mut outcome =
+        ReadArchive { is_for_extraction: true, ..ReadArchive::default() }.conclude(&job.verify_options()).outcome;
     archive_name.clone_into(&mut outcome.source);
-    Ok(Pass { extraction: Extraction { extracted: None, outcome, outer: Vec::new() }, tree: Some(tree) })
+    Ok(Pass {
+        extraction: Extraction { extracted: None, outcome, outer: Vec::new(), contents: Contents::default() },
+        tree: Some(tree),
+    })
 }
 
 /// Returns `stem` and `suffix`, with a number between them if a path in the archive already contains that name.

@@ -200,6 +200,10 @@ impl Sink for Extractor<'_, '_> {
         if self.is_checked { self.verifier.data(chunk) } else { ControlFlow::Continue(()) }
     }
 
+    fn directory_listing(&mut self, bytes: &[u8]) {
+        self.verifier.directory_listing(bytes);
+    }
+
     fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
         self.count_content(to_u64(chunk.bytes.len()));
         let written = self.tree.write(chunk);

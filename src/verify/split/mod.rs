@@ -17,13 +17,11 @@ mod sidecars;
 use veritar_archive::FileName;
 use veritar_io::ArchivePath;
 
+use crate::search::is_named_like_record;
 use ends::{PartZero, end_like_dump, ends_with_newline, part_zero_of_tar};
 use evidence::{Candidates, Head, has_chosen_sizes, is_round_size, short_inner_part};
 use names::{PartName, Style};
 
-use crate::search::is_named_like_record;
-
-pub use report::PARTS_DETAIL;
 pub(crate) use report::put_missing_parts_first;
 pub use sidecars::{
     detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
@@ -59,7 +57,7 @@ impl Part {
         Self::at(&sibling.with_file_name(&name.name())?)
     }
 
-    fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.path.file_name().unwrap_or_default()
     }
 }

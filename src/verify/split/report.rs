@@ -7,10 +7,6 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped};
 
 use super::SplitArchive;
-use crate::outcome::{Layer, Outcome};
-
-/// The key under which the details of a layer hold the name of a part. It is repeated for each part.
-pub const PARTS_DETAIL: &str = "part";
 
 impl SplitArchive {
     /// Returns the findings that are known before the archive is read.
@@ -75,26 +71,9 @@ impl SplitArchive {
             findings.extend(self.short_part_finding());
         }
     }
-
-    /// Stores the names of the parts in the innermost of `layers`.
-    pub(crate) fn store_in(&self, layers: &mut [Layer]) {
-        if let Some(layer) = layers.last_mut() {
-            layer.details.extend(self.parts.iter().map(|part| (PARTS_DETAIL, part.name().to_owned())));
-        }
-    }
 }
 
 /// Moves the findings about missing parts to the front, because they are the cause of the others.
 pub(crate) fn put_missing_parts_first(findings: &mut [Finding]) {
     findings.sort_by_key(|finding| finding.code != &code::VOLUME_PART_MISSING);
-}
-
-impl Outcome {
-    /// Returns the file names of the parts, if the archive was written by `split` and its format was recognised.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn parts(&self) -> Vec<&str> {
-        let details = self.layers.last().into_iter().flat_map(|layer| &layer.details);
-        details.filter(|(key, _)| *key == PARTS_DETAIL).map(|(_, name)| name.as_str()).collect()
-    }
 }

@@ -19,7 +19,11 @@ use veritar_testkit::{encrypt, gzip};
 fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> Vec<Outcome> {
     let members: Vec<Vec<u8>> = members.iter().map(|member| member.as_bytes().to_vec()).collect();
     let archive = Archive::from_source("outer", source);
-    verify_inside(archive, &members, &options(threads), &mut secrets()).unwrap()
+    verify_inside(archive, &members, &options(threads), &mut secrets())
+        .unwrap()
+        .into_iter()
+        .map(|verified| verified.outcome)
+        .collect()
 }
 
 /// A tar with `bytes` as its member `backup`, a small member before it, and one larger than any queue after it.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use veritar_core::code::Severity;
-use veritar_verify::{Archive, HashAlgorithms, Outcome, Verdict, verify};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, Verdict, Verification, verify_with_facts};
 
 use crate::support::archives::tar_of;
 use crate::support::findings::warnings_and_errors;
@@ -81,13 +81,17 @@ impl Server {
 
     /// Verifies an archive, with the manifest beside it.
     fn verify(&self, name: &str) -> Outcome {
+        self.verify_with_facts(name).outcome
+    }
+
+    fn verify_with_facts(&self, name: &str) -> Verification {
         let mut options = options(2);
         if !is_nightly() {
             // These archives have tens of megabytes, and no test looks at their digests.
             options.read.hashes = HashAlgorithms::NONE;
             options.read.archive_hashes = HashAlgorithms::NONE;
         }
-        verify(Archive::at(&self.path(name)), &options, &mut secrets()).unwrap()
+        verify_with_facts(Archive::at(&self.path(name)), &options, &mut secrets()).unwrap()
     }
 }
 
@@ -454,7 +458,7 @@ fn useless_dumps_are_pointed_out() {
             // For a dump among other files, the report only records that it is empty, for retention to compare.
             if format != "directory" {
                 server.shell("tar cf outer.tar dump");
-                let databases = server.verify("outer.tar").databases();
+                let databases = server.verify_with_facts("outer.tar").contents.databases;
                 let recorded: Vec<bool> = databases.iter().map(|database| database.is_empty).collect();
                 assert_eq!(recorded, [is_empty], "{format} {options}");
             }

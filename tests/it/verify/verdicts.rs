@@ -115,8 +115,9 @@ fn limited_findings_do_not_change_the_verdict() {
 
 /// The JSON and text reports, without the name and digests of the file.
 fn rendered(outcome: Outcome) -> String {
-    let results =
-        [ArchiveReport::Outcome(Box::new(Outcome { source: String::new(), digests: Digests::default(), ..outcome }))];
+    let results = [ArchiveReport::Outcome(Box::new(
+        Outcome { source: String::new(), digests: Digests::default(), ..outcome }.into(),
+    ))];
     let mut json = Vec::new();
     write_json(&mut json, &report_document(&results)).unwrap();
     let mut text = Vec::new();

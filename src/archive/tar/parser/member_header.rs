@@ -5,6 +5,7 @@
 use veritar_core::Entry;
 
 use super::Parser;
+use crate::tar::Dumpdir;
 use crate::tar::anomaly::{Anomaly, AnomalyKind};
 use crate::tar::differential::{AlternateChain, next_header};
 use crate::tar::extension::is_volume_label;
@@ -19,7 +20,10 @@ impl Parser {
     pub(super) fn read_member<'p>(&'p mut self, input: &'p [u8], at_end: bool, header: RawHeader<'p>) -> Step<'p> {
         let header_offset = self.offset;
         let first_header = self.pending.take().map_or(header_offset, |pending| pending.offset);
-        if let Some(list) = self.extensions.local.dumpdir.take() {
+        if let Some(bytes) = self.extensions.local.dumpdir.take() {
+            let mut list = Dumpdir::default();
+            list.feed(&bytes);
+            self.pax_listing = Some(bytes);
             self.report(first_header, AnomalyKind::Incremental(list));
         }
 

@@ -17,11 +17,12 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use veritar_archive::{ContentKind, ContentOrigin, FileName, SingleFile, Sink, SkipAllSink, SqlProgram};
-use veritar_archive::{classify, detect_sql_dump};
+use veritar_archive::{
+    ContentKind, ContentOrigin, FileName, SingleFile, Sink, SkipAllSink, SqlProgram, classify, detect_sql_dump,
+};
 use veritar_core::code::{self, Severity};
 use veritar_core::{counted, escaped_short, parent_path};
-use veritar_verify::Outcome;
+use veritar_verify::Verification;
 
 use super::confinement::{Scratch, Watch};
 use super::extract::{ExtractError, Extracted, Select, extract_files};
@@ -70,7 +71,7 @@ pub(super) fn rehearse(
     Ok(())
 }
 
-pub(super) fn is_of_unknown_product(outcome: &Outcome) -> bool {
+pub(super) fn is_of_unknown_product(outcome: &Verification) -> bool {
     outcome.rules.iter().all(|rules| rules.id == NO_PRODUCT)
 }
 
@@ -265,13 +266,13 @@ impl Restorer<'_, '_> {
         self.skipped.entry(what).and_modify(|skipped| skipped.others += 1).or_insert(Skipped { first, others: 0 });
     }
 
-    fn list_what_was_left_out(self, outcome: &Outcome) {
+    fn list_what_was_left_out(self, outcome: &Verification) {
         let rehearsal = self.rehearsal;
         for (what, Skipped { first, others }) in self.skipped {
             let more = if others == 0 { String::new() } else { format!(" and {others} more") };
             rehearsal.left_out.push(format!("{what} ({first}{more})"));
         }
-        let unreadable = outcome.content_counts().map_or(0, |counts| counts.not_checked);
+        let unreadable = outcome.contents.counts.map_or(0, |counts| counts.not_checked);
         if unreadable > 0 {
             rehearsal
                 .left_out

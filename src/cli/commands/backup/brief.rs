@@ -9,7 +9,7 @@ use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
 use veritar_history::document::{Receipt, VerifiedBytes};
 use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_text};
 use veritar_rule::ARCHIVE_ONLY;
-use veritar_verify::Outcome;
+use veritar_verify::Verification;
 
 use super::show::{failed_file_label, overall, summary};
 
@@ -50,7 +50,7 @@ fn write_success(out: &mut dyn TextWriter, result: &BackupResult, published: &Pu
     write_deleted(out, result)
 }
 
-fn describe_checks(outcome: &Outcome, receipt: &Receipt) -> String {
+fn describe_checks(outcome: &Verification, receipt: &Receipt) -> String {
     let mut rule_sets: Vec<&str> =
         outcome.rules.iter().map(|rules| rules.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
     rule_sets.dedup();

@@ -21,9 +21,9 @@ pub(super) fn write(out: &mut dyn Write, args: &ExtractArgs, finished: &Finished
 fn report(args: &ExtractArgs, finished: &Finished) -> ExtractionReport {
     // The layers of a temporary archive with salvaged members would say nothing about the damaged one.
     let original = finished.extraction.as_ref().filter(|_| finished.new_archive().is_none());
-    let outcomes = original.into_iter().flat_map(|extraction| extraction.outer.iter().chain([&extraction.outcome]));
+    let outcomes = original.into_iter().flat_map(|extraction| extraction.verifications());
     let records: Vec<_> =
-        outcomes.map(|outcome| archive_record(&ArchiveReport::Outcome(Box::new(outcome.clone())), None)).collect();
+        outcomes.map(|outcome| archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)).collect();
     let has_salvaged = finished.repair.is_some() || !finished.damage.is_empty();
 
     ExtractionReport {

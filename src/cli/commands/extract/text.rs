@@ -62,14 +62,13 @@ fn write_extracted(
         add_repair(&mut text, args, finished, repair);
     }
     if finished.new_archive().is_none() {
-        let mut checks: Vec<String> =
-            extraction.outer.iter().chain([&extraction.outcome]).flat_map(checks_made).collect();
+        let mut checks: Vec<String> = extraction.verifications().flat_map(|verified| checks_made(&verified)).collect();
         // Several volumes can be listed in one checksum file.
         checks.dedup();
         if !checks.is_empty() {
             text.row("checked", checks.join(", "));
         }
-        let mut gaps = extraction.outer.iter().chain([&extraction.outcome]).map(missing_checksums);
+        let mut gaps = extraction.verifications().map(|verified| missing_checksums(&verified));
         if let Some(Some(gap)) = gaps.next().filter(|_| gaps.all(|gap| gap.is_some())) {
             text.row("unchecked", gap);
         }
@@ -146,8 +145,8 @@ fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, re
 
 fn write_not_extracted(out: &mut dyn TextWriter, args: &ExtractArgs, extraction: &Extraction) -> io::Result<()> {
     let outcome = &extraction.outcome;
-    if args.verbose {
-        write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], true)?;
+    if let Some(innermost) = extraction.verifications().last().filter(|_| args.verbose) {
+        write_text(out, &[ArchiveReport::Outcome(Box::new(innermost))], true)?;
     } else {
         write_problems(out, outcome)?;
     }

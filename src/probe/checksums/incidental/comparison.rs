@@ -2,8 +2,7 @@
 
 use std::collections::HashSet;
 
-use veritar_core::code;
-use veritar_core::{escaped_short, hex, to_usize};
+use veritar_core::{code, escaped_short, hex, to_usize};
 
 use super::location::{LocatedList, digests};
 use super::times::TimeIndex;
@@ -97,12 +96,13 @@ impl<'c, 'a> Comparison<'c, 'a> {
     fn report_not_found(&self, located: &LocatedList<'_>, not_found: &[&[u8]], faults: &mut Faults) {
         let Some(first) = not_found.first() else { return };
         let listed_count = located.list.files.len().saturating_add(located.list.absolute.len());
-        // Retention reads the number of absent files from these words (see `LossEvidence`).
+        // Earlier releases read the number of absent files from these words.
         let subject = format!("{} of {listed_count} listed files, such as {},", not_found.len(), escaped_short(first));
 
         let reason = match self.absence {
             Absence::Unexplained if self.are_most_files_listed => {
-                faults.add_possibly_lost(&located.path, located.offset, format!("{subject} are not in the archive"));
+                let message = format!("{subject} are not in the archive");
+                faults.add_possibly_lost(&located.path, located.offset, not_found.len(), message);
                 return;
             }
             Absence::Unexplained => "they were not found in the archive",

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use veritar_core::escaped_short;
 
 use super::undated_path::UndatedPath;
-use super::{Database, DatabaseKind};
+use crate::document::{Database, DatabaseKind};
 
 /// The dumps and databases of one backup.
 #[derive(Debug, Clone, Default)]

@@ -1,0 +1,74 @@
+//! Derives the facts of a record that has none, because an earlier release wrote it.
+//!
+//! Only this module reads the messages of veritar. New records keep those phrases, because an earlier release may share
+//! their directory.
+
+use std::borrow::Cow;
+
+use veritar_core::code::{self, Severity};
+
+use super::receipt_writing::REPORT_OMITTED;
+use super::{ArchiveRecord, Finding, Receipt};
+use crate::facts::{ChainLink, Facts, LossSigns};
+
+/// The entry in [`ArchiveRecord::relaxed`] of an incremental backup whose warning the user has lowered to a note.
+const WARNING_LOWERED: &str = "tar/incremental lowered to info";
+
+impl ArchiveRecord {
+    /// Returns the facts about the archive.
+    pub fn facts(&self) -> Cow<'_, Facts> {
+        match &self.facts {
+            Some(facts) => Cow::Borrowed(facts),
+            None => Cow::Owned(Facts { link: link(self), losses: losses(&self.findings), ..Facts::default() }),
+        }
+    }
+}
+
+impl Receipt {
+    /// Returns the facts about the archive. If the report did not fit into the receipt, they permit no deletion.
+    pub fn archive_facts(&self) -> Cow<'_, Facts> {
+        if self.warnings.iter().any(|warning| warning == REPORT_OMITTED) {
+            let losses = LossSigns { may_be_incomplete: true, ..LossSigns::default() };
+            return Cow::Owned(Facts { link: ChainLink::Unknown, losses, ..Facts::default() });
+        }
+        self.archive_report().map(ArchiveRecord::facts).unwrap_or_default()
+    }
+}
+
+fn link(record: &ArchiveRecord) -> ChainLink {
+    // The full backup at the start of a chain has a note with the same code.
+    let is_warning = |finding: &Finding| finding.code == code::TAR_INCREMENTAL.id && finding.severity > Severity::Info;
+    if record.findings.iter().any(is_warning) || record.relaxed.iter().any(|setting| setting == WARNING_LOWERED) {
+        return ChainLink::Incremental;
+    }
+    // If a rule file lowers the warning, the list says so whether or not the warning occurred.
+    let may_be_hidden = record.relaxed.iter().any(|setting| setting.starts_with(code::TAR_INCREMENTAL.id));
+    if may_be_hidden { ChainLink::Unknown } else { ChainLink::Full }
+}
+
+fn losses(findings: &[Finding]) -> LossSigns {
+    let mut signs = LossSigns::default();
+    for finding in findings {
+        if let Some(code) = code::find(&finding.code) {
+            signs.add(code, finding.severity, &finding.member_path(), affected_files(finding), u64::MAX);
+        }
+    }
+
+    // A report always lists the first finding of each code, so only the codes of listed signs can have been left out.
+    for note in findings.iter().filter(|finding| finding.code == code::LIMIT_FINDINGS.id) {
+        let omitted = note.message.split(' ').find_map(code::find);
+        let is_about_signs = signs.codes().any(|listed| omitted.is_none_or(|omitted| omitted.id == listed));
+        signs.may_be_incomplete |= is_about_signs;
+    }
+    signs
+}
+
+/// Reads the number from a message such as "3 of 20 listed files".
+fn affected_files(finding: &Finding) -> u64 {
+    let words: Vec<&str> = finding.message.split(' ').collect();
+    let stated = words.windows(4).find_map(|window| match window {
+        [count, "of", _, "listed"] => count.parse().ok(),
+        _ => None,
+    });
+    stated.unwrap_or(1)
+}

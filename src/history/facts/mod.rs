@@ -1,0 +1,41 @@
+//! Defines the facts that a verification states about an archive.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+mod listing;
+mod signs;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub use listing::{Listing, ListingReader};
+pub(crate) use signs::{LossSign, is_about_emptiness};
+pub use signs::{LossSigns, suggests_data_loss};
+
+/// What veritar needs to compare the archive with other backups. Lowering a severity changes none of it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Facts {
+    /// Whether a restore also needs earlier archives.
+    pub link: ChainLink,
+    /// The files that the directories had, if the archive was written by `tar --listed-incremental`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listing: Option<Box<Listing>>,
+    /// The signs that data is missing or damaged.
+    #[serde(skip_serializing_if = "LossSigns::is_empty")]
+    pub losses: LossSigns,
+}
+
+/// The role of an archive in a chain of backups.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ChainLink {
+    /// Nothing in the archive refers to earlier ones.
+    #[default]
+    Full,
+    /// The archive lists files that it does not contain.
+    Incremental,
+    /// The record does not show which of the two applies.
+    #[serde(other)]
+    Unknown,
+}

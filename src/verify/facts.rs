@@ -1,0 +1,74 @@
+//! Collects the [`Facts`] about an archive, before the user's severities and the limit on findings apply.
+
+use std::collections::BTreeMap;
+
+use veritar_core::{Finding, code, normalized, to_u64};
+use veritar_envelope::Format;
+use veritar_history::{ChainLink, Facts, ListingReader, LossSigns};
+use veritar_rule::Evaluation;
+
+use crate::verification::VerifyOptions;
+
+/// The absent files are counted for at most this many inner archives.
+const MAX_INNER_ARCHIVES: usize = 1000;
+
+#[derive(Default)]
+pub(crate) struct FactCollector {
+    listing: Option<Box<ListingReader>>,
+    /// For each checksum list or inner archive, the number of absent files that have no finding of their own.
+    further_absent_files: BTreeMap<Vec<u8>, u64>,
+    may_lack_signs: bool,
+}
+
+impl FactCollector {
+    pub(crate) fn add_listing(&mut self, bytes: &[u8]) {
+        self.listing.get_or_insert_default().feed(bytes);
+    }
+
+    /// Adds what the findings about the inner archive at `path` do not show.
+    pub(crate) fn add_inner(&mut self, path: &[u8], inner: &Facts) {
+        let further = inner.losses.further_files();
+        if further > 0 && self.further_absent_files.len() < MAX_INNER_ARCHIVES {
+            self.further_absent_files.insert(normalized(path).into_owned(), further);
+        } else {
+            self.may_lack_signs |= further > 0;
+        }
+    }
+
+    /// Returns the facts that do not depend on the rules.
+    pub(crate) fn take_structure(&mut self) -> Facts {
+        let listing = self.listing.take().map(|reader| Box::new(reader.finish()));
+        let omits_files = listing.as_ref().is_some_and(|listing| listing.unchanged > 0);
+        Facts { link: if omits_files { ChainLink::Incremental } else { ChainLink::Full }, listing, ..Facts::default() }
+    }
+
+    pub(crate) fn loss_signs(
+        mut self,
+        ungraded: &[Finding],
+        rules: &Evaluation,
+        format: Option<Format>,
+        options: &VerifyOptions,
+    ) -> LossSigns {
+        self.further_absent_files.extend(rules.further_absent_files.iter().cloned());
+        let limit = options.read.limits.findings_per_code;
+        let mut signs = LossSigns::default();
+        for finding in ungraded {
+            // A single file is read like an archive with one member, whose path means nothing.
+            let entry = finding.location.entry.as_deref().filter(|_| format != Some(Format::File));
+            let member = normalized(entry.unwrap_or_default());
+            let is_about_absence = finding.code == &code::CHECKSUM_MISSING;
+            let further = if is_about_absence { self.further_absent_files.remove(&*member) } else { None };
+            // The user can declare that a note matters, but cannot make a sign disappear.
+            let severity =
+                options.severities.get(finding.code).map_or(finding.severity, |set| set.max(finding.severity));
+            signs.add(finding.code, severity, &member, further.unwrap_or(0).saturating_add(1), limit);
+        }
+
+        // Earlier stages apply the same limit, and leave a note if they have dropped anything.
+        let has_note = ungraded.iter().any(|finding| finding.code == &code::LIMIT_FINDINGS);
+        let is_at_limit = |code: &str| to_u64(signs.codes().filter(|other| *other == code).count()) >= limit;
+        let has_dropped = has_note && signs.codes().any(|code| rules.has_omitted_members || is_at_limit(code));
+        signs.may_be_incomplete |= has_dropped || self.may_lack_signs;
+        signs
+    }
+}
