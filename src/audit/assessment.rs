@@ -9,8 +9,9 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::code::{OnError, Severity};
+use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, escaped_short};
+use veritar_history::Grouping;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_verify::SeverityOverrides;
 
@@ -71,6 +72,13 @@ impl PartKind {
         }
     }
 
+    /// Whether `name` has the name of a product. Words such as `images` also occur in the names of ordinary backups.
+    pub(crate) fn is_product_in(name: &str) -> bool {
+        let is_product =
+            |word: &str| Self::of_product(&word.to_ascii_lowercase()).is_some_and(|part| part != Self::Images);
+        name.split(|letter: char| !letter.is_ascii_alphabetic()).any(is_product)
+    }
+
     /// Guesses the part from the words in a file name.
     pub(crate) fn of_file_name(name: &str) -> Option<Self> {
         const WORDS: [(&str, PartKind); 8] = [
@@ -117,6 +125,8 @@ pub struct AuditOptions {
     pub ignored: Vec<String>,
     /// The options for the series that belong to no cluster.
     pub series: SeriesOptions,
+    /// The settings with which archives are sorted into series and dated.
+    pub grouping: Grouping,
 }
 
 impl AuditOptions {
@@ -140,6 +150,7 @@ impl AuditOptions {
             clusters: Vec::new(),
             ignored: Vec::new(),
             series: SeriesOptions::default(),
+            grouping: Grouping::default(),
         }
     }
 
@@ -216,10 +227,16 @@ impl Audit {
             let titles = titles.join(" and ");
             sentences.push(format!("The cluster was assumed to have only {titles}; use --parts if it has more."));
         }
-        if !self.sets.is_empty() && self.options.max_age.is_none() {
+        if self.sets.iter().any(|set| !set.has_schedules) && self.options.max_age.is_none() {
             sentences.push("The age of the backups was not checked; use --max-age to set a limit.".to_owned());
         }
         sentences
+    }
+
+    /// Whether there is a warning that someone should see even if the audit is ready.
+    pub fn needs_attention(&self) -> bool {
+        let is_missed = |finding: &Finding| finding.code == &code::AUDIT_MISSED && finding.severity > Severity::Info;
+        self.series.needs_attention() || self.sets.iter().flat_map(|set| &set.findings).any(is_missed)
     }
 
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer
@@ -252,6 +269,8 @@ pub struct BackupSet {
     pub rehearsed: Vec<usize>,
     /// The record indexes of all archives of the cluster, including deleted ones, oldest first.
     pub history: Vec<usize>,
+    /// Whether each part was backed up on several days, so that its age could be checked without a limit.
+    pub has_schedules: bool,
 }
 
 impl BackupSet {

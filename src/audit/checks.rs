@@ -7,16 +7,16 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration};
-use veritar_history::CLOCK_TOLERANCE;
 use veritar_history::document::{self, ArchiveRecord, Overall, Unverified};
+use veritar_history::{BackupTime, CLOCK_TOLERANCE, Schedule, TimeSource};
 
 use crate::assessment::{AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness};
 use crate::clusters::Cluster;
 use crate::history::History;
-use crate::record::{AuditedArchive as _, StatedTime};
+use crate::record::AuditedArchive as _;
 use crate::selection::{self, Candidates};
 use crate::{images, registries, restore};
 
@@ -42,11 +42,14 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
     let rehearsed = last_rehearsed(records, &cluster.archives);
 
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
+    let mut has_schedules = true;
     for part in &parts {
+        let schedule = selection::schedule(part.kind, records, &times, options.restore_time);
+        has_schedules &= schedule.is_some();
         checks.check_status(part);
         checks.report_newer_failures(part, &candidates);
         checks.repeat_findings(part);
-        checks.check_age(part);
+        checks.check_age(part, schedule.as_ref());
         checks.check_version(part);
         if let Some(message) = history.shrinkage(part) {
             checks.add(&code::AUDIT_SHRUNK, message);
@@ -77,6 +80,7 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
         to_restore,
         rehearsed,
         history: archives,
+        has_schedules,
     }
 }
 
@@ -237,8 +241,7 @@ impl<'a> SetChecks<'a> {
         match part.status {
             PartStatus::Present | PartStatus::Missing => {}
             PartStatus::Stale => {
-                let newest =
-                    self.parts.iter().filter_map(|part| Some(self.record(part)?.stated_time()?.earliest)).max();
+                let newest = self.parts.iter().filter_map(|part| Some(self.record(part)?.stated_time()?.start)).max();
                 let older = match (newest, record.taken()) {
                     (Some(newest), Some(taken)) => human_duration(newest.duration_since(taken).as_secs()),
                     _ => "an unknown time".to_owned(),
@@ -327,8 +330,8 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// Checks that the archive of a part has a plausible time, and is not older than `--max-age`.
-    fn check_age(&mut self, part: &Part) {
+    /// Checks that the archive of a part has a plausible time, and is as recent as `--max-age` or its schedule requires.
+    fn check_age(&mut self, part: &Part, schedule: Option<&Schedule>) {
         let Some(record) = self.record(part) else { return };
         let Some(taken) = record.taken() else {
             let message = format!("{}: the time at which {} was made is unknown", part.kind.title(), name(record));
@@ -338,7 +341,8 @@ impl<'a> SetChecks<'a> {
         if taken > self.options.restore_time.saturating_add(CLOCK_TOLERANCE).unwrap_or(Timestamp::MAX) {
             let message = format!("{}: {} is dated in the future", part.kind.title(), name(record));
             // The real age is unknown, so the backup counts as too old if `--max-age` sets a limit.
-            let code = if self.options.max_age.is_some() { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN };
+            let has_limit = self.options.max_age.is_some_and(|limit| limit < SignedDuration::MAX);
+            let code = if has_limit { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN };
             self.add(code, message);
             if let Some(finding) = self.findings.last_mut() {
                 finding.why = Some(
@@ -351,11 +355,18 @@ impl<'a> SetChecks<'a> {
         }
 
         // A date without a time covers a whole day. The age is counted from its end, to avoid a false alarm.
-        let latest = record.stated_time().map_or(taken, |time| time.latest);
+        let latest = record.stated_time().map_or(taken, |time| time.end);
         let age = self.options.restore_time.duration_since(latest);
-        if self.options.max_age.is_some_and(|max_age| age > max_age) {
-            let message = format!("{}: {} is {} old", part.kind.title(), name(record), human_duration(age.as_secs()));
+        let title = part.kind.title();
+        if let Some(max_age) = self.options.max_age.or(schedule.map(Schedule::max_age)).filter(|max_age| age > *max_age)
+        {
+            let mut message = format!("{title}: {} is {} old", name(record), human_duration(age.as_secs()));
+            if self.options.max_age.is_none() {
+                message += &format!(", but its schedule allows {}", human_duration(max_age.as_secs()));
+            }
             self.add(&code::AUDIT_TOO_OLD, message);
+        } else if let Some(missed) = schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
+            self.add(&code::AUDIT_MISSED, format!("{title}: {missed}"));
         }
     }
 
@@ -429,15 +440,16 @@ impl<'a> SetChecks<'a> {
     fn check_order(&mut self) {
         let current =
             || self.parts.iter().filter(|part| part.status != PartStatus::Stale && part.kind != PartKind::Images);
-        let taken: Vec<(&Part, StatedTime)> =
+        let taken: Vec<(&Part, BackupTime)> =
             current().filter_map(|part| Some((part, self.record(part)?.stated_time()?))).collect();
+        let has_zone = |time: &BackupTime| time.source == TimeSource::Stated;
         for [(part, time), (next_part, next_time)] in taken.array_windows() {
             // A time without a zone cannot be compared with one that has a zone.
-            if time.earliest > next_time.latest && time.has_zone == next_time.has_zone {
+            if time.start > next_time.end && has_zone(time) == has_zone(next_time) {
                 let message = format!(
                     "{} was backed up {} after {}",
                     part.kind.title(),
-                    human_duration(time.earliest.duration_since(next_time.earliest).as_secs()),
+                    human_duration(time.start.duration_since(next_time.start).as_secs()),
                     next_part.kind.title()
                 );
                 self.add(&code::AUDIT_WRONG_ORDER, message);

@@ -10,10 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use veritar_core::base_name_str;
+use veritar_history::directory_words;
 use veritar_history::document::ArchiveRecord;
 
 use crate::assessment::{AuditOptions, PartKind};
-use crate::names::{directory_words, words};
+use crate::names::words;
 use crate::record::AuditedArchive as _;
 use crate::registries;
 
@@ -99,7 +100,7 @@ pub(crate) fn clusters(
     let mut clusters: Vec<Cluster> =
         clusters.map(|(id, archives)| Cluster { id, archives, is_registry: false }).collect();
     let registries: Vec<Cluster> =
-        clusters.iter_mut().flat_map(|cluster| registries::split(&mut cluster.archives, records)).collect();
+        clusters.iter_mut().flat_map(|cluster| registries::split(&mut cluster.archives, records, options)).collect();
     clusters.extend(registries);
     (clusters, unassigned)
 }

@@ -203,8 +203,8 @@ impl BackupOrder {
     fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs, options: &AuditOptions) -> Self {
         let last_push = listed.images.iter().filter_map(pushed).max();
         let is_metadata_taken_later = match (metadata.stated_time(), images.stated_time()) {
-            (Some(metadata), Some(images)) if metadata.latest < images.earliest => false,
-            (Some(metadata), Some(images)) if metadata.earliest > images.latest => true,
+            (Some(metadata), Some(images)) if metadata.end < images.start => false,
+            (Some(metadata), Some(images)) if metadata.start > images.end => true,
             // Without a date, or on the same day, the times of the files decide.
             _ => metadata.modified > images.modified,
         };

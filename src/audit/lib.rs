@@ -75,15 +75,14 @@ mod render;
 mod restore;
 mod results;
 mod selection;
-mod series;
 
 pub use assessment::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
 pub use error::AuditError;
 pub use freshness::Freshness;
 pub use ordinary::{Series, SeriesAudit, SeriesOptions, SkippedFile};
 pub use packed::{PackedRecord, PackedRecords, summarize};
-pub use receipts::{add_receipts, in_series, read_receipts, without_rejected};
-pub use record::{AuditedArchive, StatedTime, date_in, time_in_name};
+pub use receipts::{SeriesMember, add_receipts, ended_and_deleted, in_series, read_receipts, without_rejected};
+pub use record::{AuditedArchive, add_times};
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use rehearse::report::RehearsalRun;
 pub use rehearse::sandbox::missing_for_sandbox;

@@ -91,6 +91,7 @@ impl PackedRecords {
             rehearsed: summary.rehearsed.clone(),
             receipt: summary.receipt.clone(),
             opened_with: summary.opened_with.clone(),
+            time_in_path: summary.time_in_path,
             ..self.unpack(self.listed.get(index).ok_or(io::ErrorKind::NotFound)?)?
         })
     }

@@ -4,18 +4,15 @@
 //! A series is the recurring backups of one thing. With `veritar series`, the user records *decisions* about a series,
 //! for example that it has ended. They are stored in the directory of the archives.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
 use veritar_history::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
-use veritar_history::{SeriesPosition, in_order};
+use veritar_history::{BackupFile, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
-
-use crate::record::time_in_name;
-use crate::series::series;
 
 /// The number of receipts to read in parallel, which hides the latency of object stores.
 const PARALLEL_REQUESTS: usize = 16;
@@ -100,49 +97,64 @@ pub struct SeriesMember<'a> {
     pub archive: &'a ArchivePath,
     /// Whether the archive is empty or its size differs from that in its receipt.
     pub is_damaged: bool,
-    /// Whether the backup is dated only by its file time, which copying may have changed. Other backups are dated by
-    /// their receipt or file name.
-    pub is_undated: bool,
+    /// When the backup was made.
+    pub time: Option<BackupTime>,
 }
 
-/// Groups archives into series without reading them, and sorts each series oldest first. Archives without a receipt are
-/// grouped by the path that `name` returns.
-pub fn in_series(archives: &[ArchivePath], name: impl Fn(&ArchivePath) -> String) -> Vec<Vec<SeriesMember<'_>>> {
-    let names: Vec<String> = archives.iter().map(name).collect();
+/// Groups archives into series without reading them, and sorts each series oldest first. `newest_member` returns that
+/// time for an index into `archives`, if the caller knows it.
+pub fn in_series<'a>(
+    archives: &'a [ArchivePath],
+    grouping: &Grouping,
+    newest_member: impl Fn(usize) -> Option<Timestamp>,
+) -> Vec<Vec<SeriesMember<'a>>> {
+    let names: Vec<String> = archives.iter().map(ArchivePath::name).collect();
     let receipts = read_receipts(archives);
-    let backups =
-        names.iter().zip(&receipts).map(|(name, receipt)| (&**name, receipt.as_ref().map(|receipt| &*receipt.series)));
-    let backups: Vec<(&str, Option<&str>)> = backups.collect();
-
-    let mut by_series = BTreeMap::<String, Vec<(SeriesMember<'_>, SeriesPosition<'_>)>>::new();
-    for (index, (archive, series)) in archives.iter().zip(series(&backups)).enumerate() {
-        let (Some(name), Some(receipt)) = (names.get(index), receipts.get(index)) else { continue };
-        let file_time = || archive.modified().and_then(|time| Timestamp::try_from(time).ok());
-        let name_time = || time_in_name(archive.file_name()?);
-        let position = match receipt {
-            Some(receipt) => {
-                let directory = parent_path_str(name);
-                SeriesPosition { numbered: Some((directory, receipt.sequence)), taken: Some(receipt.created) }
-            }
-            None => SeriesPosition { numbered: None, taken: name_time().or_else(file_time) },
-        };
-        let expected = receipt.as_ref().map(|receipt| receipt.bytes);
-        let is_damaged =
-            archive.bytes().is_some_and(|bytes| bytes == 0 || expected.is_some_and(|expected| expected != bytes));
-        let is_undated = receipt.is_none() && name_time().is_none();
-        by_series.entry(series).or_default().push((SeriesMember { archive, is_damaged, is_undated }, position));
+    let mut files = Vec::with_capacity(archives.len());
+    for ((archive, path), receipt) in archives.iter().zip(&names).zip(&receipts) {
+        let modified = archive.modified().and_then(|time| Timestamp::try_from(time).ok());
+        files.push(BackupFile {
+            path,
+            modified,
+            receipt: receipt.as_ref(),
+            made: None,
+            newest_member: newest_member(files.len()),
+        });
     }
 
-    by_series.into_values().map(oldest_first).collect()
+    let member = |backup: DatedBackup| {
+        let archive = archives.get(backup.index)?;
+        let expected = files.get(backup.index)?.receipt.map(|receipt| receipt.bytes);
+        let is_damaged =
+            archive.bytes().is_some_and(|bytes| bytes == 0 || expected.is_some_and(|expected| expected != bytes));
+        Some(SeriesMember { archive, is_damaged, time: backup.time })
+    };
+    let series = grouping.series(&files, Timestamp::now());
+    series.into_iter().map(|series| series.backups.into_iter().filter_map(member).collect()).collect()
 }
 
-/// Sorts the members of one series by their positions.
-fn oldest_first<'a>(series: Vec<(SeriesMember<'a>, SeriesPosition<'_>)>) -> Vec<SeriesMember<'a>> {
-    let (members, positions): (Vec<SeriesMember<'a>>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
-    let sorted_indexes = in_order(&positions, Timestamp::now());
-    // Wrapping the members in `Option` allows moving them out in any order.
-    let mut members: Vec<Option<SeriesMember<'a>>> = members.into_iter().map(Some).collect();
-    sorted_indexes.into_iter().filter_map(|index| members.get_mut(index)?.take()).collect()
+/// Returns the names of the deleted archives whose series the user has ended. Their receipts are gone, so they are
+/// recognised by their names, which have the host and the name of a series such as `command/HOST/NAME`.
+pub fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
+    let mut by_directory = BTreeMap::<&str, SeriesDecisions>::new();
+    let mut ended = BTreeSet::new();
+    for record in records.iter().filter(|record| record.is_deleted) {
+        let read = || read_decisions(&ArchivePath::from_report_source(&record.source));
+        let decisions = by_directory.entry(record.directory()).or_insert_with(read);
+        let name = format!("-{}", record.file_name());
+        let is_of = |series: &str| {
+            series.trim_start_matches("command/").split('/').all(|part| name.contains(&format!("-{part}-")))
+        };
+        let is_after_archive = |end: Timestamp| record.made.or(record.modified) <= Some(end);
+        if decisions
+            .series
+            .iter()
+            .any(|(series, decision)| decision.ended.is_some_and(is_after_archive) && is_of(series))
+        {
+            ended.insert(record.source.clone());
+        }
+    }
+    ended
 }
 
 /// Adds the receipts to the records.
@@ -167,12 +179,4 @@ pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
 pub fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
     let is_rejected = |path: &ArchivePath| path.file_name().and_then(name_before_rejection).is_some();
     found.into_iter().filter(|path| named.contains(path) || !is_rejected(path)).collect()
-}
-
-/// Returns `NAME` for the name or path of a rejected archive, and `None` for any other file.
-pub(crate) fn name_before_rejection(name: &str) -> Option<&str> {
-    match name.rsplit_once('.') {
-        Some((stem, number)) if number.parse::<u32>().is_ok() => stem.strip_suffix(".failed"),
-        _ => name.strip_suffix(".failed"),
-    }
 }

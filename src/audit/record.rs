@@ -3,26 +3,12 @@
 //! A *record* is the JSON report on a verified archive. A *rule set* recognises the backups of one product, such as
 //! Swarm.
 
-use std::sync::LazyLock;
-
-use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp};
-use regex::Regex;
+use jiff::Timestamp;
 use veritar_core::code::{self, Severity};
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
+use veritar_history::{BackupFile, BackupTime, TimeSource, date_in};
 
-use crate::assessment::PartKind;
-
-/// A time that is known to the second, the minute or the day.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StatedTime {
-    /// The first second that the stated time can mean.
-    pub earliest: Timestamp,
-    /// The last second that the stated time can mean.
-    pub latest: Timestamp,
-    /// Whether the time zone is known. A date in a file name has none.
-    pub has_zone: bool,
-}
+use crate::assessment::{AuditOptions, PartKind};
 
 /// Conclusions that an audit draws from the report on an archive.
 pub trait AuditedArchive {
@@ -40,7 +26,7 @@ pub trait AuditedArchive {
 
     /// Returns the time of the backup from the first source that has one: the archive's content, its receipt, its file
     /// name or, for a Swarm, its newest member.
-    fn stated_time(&self) -> Option<StatedTime>;
+    fn stated_time(&self) -> Option<BackupTime>;
 
     /// Returns the stated time or, failing that, the modification time of the file, which copying may have changed.
     fn taken(&self) -> Option<Timestamp>;
@@ -81,22 +67,20 @@ impl AuditedArchive for ArchiveRecord {
         self.verdict == Overall::Inconclusive && has_no_other_error && irregular_end(self).is_none()
     }
 
-    fn stated_time(&self) -> Option<StatedTime> {
-        let exact = |time| StatedTime { earliest: time, latest: time, has_zone: true };
+    fn stated_time(&self) -> Option<BackupTime> {
+        let exact = |time| BackupTime::at(time, TimeSource::Stated);
         if let Some(time) = self.made {
             return Some(exact(time));
         }
         if let Some(receipt) = &self.receipt {
             return Some(exact(receipt.created));
         }
-        if let Some(time) = date_in(self.file_name()) {
-            return Some(time);
-        }
-        if self.part() == Some(PartKind::Swarm) { self.newest_member.map(exact) } else { None }
+        let newest_member = self.newest_member.filter(|_| self.part() == Some(PartKind::Swarm));
+        self.time_in_path.or_else(|| date_in(self.file_name())).or(newest_member.map(exact))
     }
 
     fn taken(&self) -> Option<Timestamp> {
-        self.stated_time().map(|time| time.earliest).or(self.modified)
+        self.stated_time().map(|time| time.start).or(self.modified)
     }
 }
 
@@ -107,95 +91,17 @@ pub(crate) fn irregular_end(record: &ArchiveRecord) -> Option<&Finding> {
     record.findings.iter().find(|finding| finding.severity > Severity::Info && codes.contains(&&*finding.code))
 }
 
-/// Returns the earliest time that the date in a file name can mean.
-pub fn time_in_name(name: &str) -> Option<Timestamp> {
-    date_in(name).map(|time| time.earliest)
-}
-
-/// Parses the time in a file name. It is either seconds since 1970, or a date such as `2026-12-21` or `20261221` with
-/// an optional time such as `T0315` or `_03-15-00`. A date is interpreted as UTC.
-///
-/// Ten digits inside a hexadecimal word may be part of an ID, as in `1234567890ab`, or a time, as in `db1631549510`.
-/// The two cases cannot be told apart, so such digits are used only if the name states no other time.
-pub fn date_in(name: &str) -> Option<StatedTime> {
-    let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
-    let epoch_outside_ids = words.filter(|word| !is_hexadecimal_id(word)).find_map(epoch_in);
-    epoch_outside_ids.or_else(|| calendar_date_in(name)).or_else(|| epoch_in(name))
-}
-
-/// Returns whether `word` consists of hexadecimal digits, and at least one of them is a letter.
-fn is_hexadecimal_id(word: &str) -> bool {
-    word.bytes().all(|byte| byte.is_ascii_hexdigit()) && word.bytes().any(|byte| byte.is_ascii_alphabetic())
-}
-
-/// Parses the first run of exactly ten digits that starts with 1 as seconds since 1970.
-fn epoch_in(text: &str) -> Option<StatedTime> {
-    static EPOCH: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"(?:^|[^0-9])(1[0-9]{9})(?:[^0-9]|$)").ok());
-    let found = EPOCH.as_ref()?.captures(text)?;
-    let time = Timestamp::from_second(found.get(1)?.as_str().parse().ok()?).ok()?;
-    Some(StatedTime { earliest: time, latest: time, has_zone: true })
-}
-
-/// Parses the first date in `name`, with the time of day if one follows.
-fn calendar_date_in(name: &str) -> Option<StatedTime> {
-    static DATE: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        let pattern = r"(?x) (?:^|[^0-9]) (20[0-9]{2}) (?: [_-](0[1-9]|1[0-2])[_-]([0-3][0-9]) | (0[1-9]|1[0-2])([0-3][0-9]) )
-            (?: [T_.-]? ([01][0-9]|2[0-3]) [:_.-]? ([0-5][0-9]) (?: [:_.-]? ([0-5][0-9]) )? )? (?:[^0-9]|$)";
-        Regex::new(pattern).ok()
-    });
-
-    let found = DATE.as_ref()?.captures(name)?;
-    let number = |group| found.get(group).and_then(|digits| digits.as_str().parse::<i8>().ok()).unwrap_or_default();
-    let year = found.get(1)?.as_str().parse().ok()?;
-    // Month and day are in groups 2 and 3 for `2026-12-21`, and in groups 4 and 5 for `20261221`. `number` returns 0
-    // for a group that did not match, so each sum picks the one that did. Groups 6 to 8 are hour, minute and second.
-    let month = number(2) + number(4);
-    let day = number(3) + number(5);
-    let time = jiff::civil::DateTime::new(year, month, day, number(6), number(7), number(8), 0).ok()?;
-    let earliest = time.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
-
-    // A date alone covers a whole day, and a time without seconds covers a whole minute.
-    let unknown_seconds = match (found.get(6), found.get(8)) {
-        (None, _) => 86_399,
-        (Some(_), None) => 59,
-        (Some(_), Some(_)) => 0,
-    };
-    Some(StatedTime { earliest, latest: earliest + SignedDuration::from_secs(unknown_seconds), has_zone: false })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn dates_are_found_in_file_names() {
-        for (name, earliest, latest) in [
-            ("ucp-2026-12-21.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
-            ("swarm_20261221T031500.tar.gz", "2026-12-21T03:15:00Z", "2026-12-21T03:15:00Z"),
-            ("prod-dtr-2.9.4-2026-12-21_03-15.tgz", "2026-12-21T03:15:00Z", "2026-12-21T03:15:59Z"),
-            ("swarm-20.10.24-manager1-1631549510+0200.tar", "2021-09-13T16:11:50Z", "2021-09-13T16:11:50Z"),
-            ("dtr-1234567890ab-2026-12-21.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
-            ("dtr-2026-12-21-a1234567890b.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
-            ("dtr-ab1234567890-1631549510+0200.tar", "2021-09-13T16:11:50Z", "2021-09-13T16:11:50Z"),
-            ("db1631549510+0200.tar", "2021-09-13T16:11:50Z", "2021-09-13T16:11:50Z"),
-            ("backup20261221.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
-            ("shop_2026_12_21.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
-            ("2026-12-21-ucp.tar", "2026-12-21T00:00:00Z", "2026-12-21T23:59:59Z"),
-        ] {
-            let has_zone = name.contains('+');
-            let expected =
-                StatedTime { earliest: earliest.parse().unwrap(), latest: latest.parse().unwrap(), has_zone };
-            assert_eq!(date_in(name), Some(expected), "{name}");
-        }
-        for name in [
-            "swarm.tar",
-            "ucp-3.4.5.tar",
-            "a-2026-13-40.tar",
-            "images-1a2b3c4d5e6f.tar",
-            "x-202612210.tar",
-            "dtr-20-11-2026-1130.tar",
-        ] {
-            assert_eq!(date_in(name), None, "{name}");
+/// Reads the dates in the names of the archives of clusters. One name alone may not show its order or its time zone.
+pub fn add_times(records: &mut [ArchiveRecord], options: &AuditOptions) {
+    let mut parts: Vec<&mut ArchiveRecord> = records.iter_mut().filter(|record| record.part().is_some()).collect();
+    let files: Vec<BackupFile<'_>> = parts.iter().map(|record| BackupFile::from(&**record)).collect();
+    for backup in options.grouping.series(&files, options.restore_time).into_iter().flat_map(|series| series.backups) {
+        if let Some(record) = parts.get_mut(backup.index) {
+            // The date of a directory may be that of a copy, and a Swarm shows its own time.
+            let has_better_time = record.part() == Some(PartKind::Swarm)
+                && record.newest_member.is_some()
+                && !record.file_name().contains(|letter: char| letter.is_ascii_digit());
+            record.time_in_path = backup.time.filter(|time| time.is_stated() && !has_better_time);
         }
     }
 }

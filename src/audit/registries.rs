@@ -9,12 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::base_name_str;
+use veritar_history::BackupFile;
 use veritar_history::document::ArchiveRecord;
 
-use crate::assessment::PartKind;
+use crate::assessment::{AuditOptions, PartKind};
 use crate::clusters::Cluster;
 use crate::record::AuditedArchive as _;
-use crate::series;
 
 /// Returns whether an archive holds the images of DTR, which can only be restored together with the DTR metadata
 /// and the cluster.
@@ -39,37 +39,49 @@ pub(crate) fn archived_volume(images: &ArchiveRecord) -> Option<&str> {
     images.captured("storage")?.strip_suffix("/_data/docker").map(base_name_str)
 }
 
+/// Returns the word of a file name that has the form of the ID of a replica.
+fn replica_in_name(record: &ArchiveRecord) -> Option<&str> {
+    const REPLICA_ID_CHARS: usize = 12;
+    let is_id = |word: &&str| word.len() == REPLICA_ID_CHARS && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    record.file_name().split(['-', '.']).filter(is_id).find(|word| word.contains(char::is_alphabetic))
+}
+
 /// Moves the backups of additional registries out of `archives`, and returns each such registry as a cluster of its
 /// own.
 ///
 /// The cluster keeps one registry. If it has DTR images, it keeps those. Otherwise it keeps the series of registry
 /// backups whose name sorts first.
-pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord]) -> Vec<Cluster> {
+pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Cluster> {
     let images: Vec<(usize, &ArchiveRecord)> = archives
         .iter()
         .filter_map(|index| Some((*index, records.get(*index)?)))
         .filter(|(_, record)| record.part() == Some(PartKind::Images))
         .collect();
-    let names: Vec<(&str, Option<&str>)> = images
-        .iter()
-        .map(|(_, record)| (&*record.source, record.receipt.as_ref().map(|receipt| &*receipt.series)))
-        .collect();
+    let files: Vec<BackupFile<'_>> = images.iter().map(|(_, record)| BackupFile::from(*record)).collect();
+    let metadata =
+        archives.iter().filter_map(|index| records.get(*index)).filter(|record| record.part() == Some(PartKind::Dtr));
+    let replicas: BTreeSet<&str> = metadata.filter_map(replica_in_name).collect();
+    let needs_metadata = |record: &ArchiveRecord| {
+        belongs_to_dtr(record)
+            || belongs_to_msr_3(record)
+            || replica_in_name(record).is_some_and(|id| replicas.contains(id))
+    };
 
-    let all_series = series::series(&names);
-    let with_series = || all_series.iter().zip(&images);
-    let needs_metadata = |record: &ArchiveRecord| belongs_to_dtr(record) || belongs_to_msr_3(record);
-    let of_cluster: BTreeSet<&String> =
-        with_series().filter(|(_, (_, record))| needs_metadata(record)).map(|(series, _)| series).collect();
-
-    // A failed backup does not show which registry it comes from, so the other backups of its series decide.
     let mut registries = BTreeMap::<String, Vec<usize>>::new();
-    for (series, (index, record)) in with_series() {
-        if !record.is_deleted && !of_cluster.contains(series) {
-            registries.entry(series.clone()).or_default().push(*index);
+    let mut has_images_of_cluster = false;
+    for series in options.grouping.series(&files, options.restore_time) {
+        let backups = || series.backups.iter().filter_map(|backup| images.get(backup.index));
+        // A failed backup does not show which registry it comes from, so the other backups of its series decide.
+        if backups().any(|(_, record)| needs_metadata(record)) {
+            has_images_of_cluster = true;
+            continue;
+        }
+        for (index, _) in backups().filter(|(_, record)| !record.is_deleted) {
+            registries.entry(series.key.clone()).or_default().push(*index);
         }
     }
 
-    let has_dtr = !of_cluster.is_empty() || archives.iter().filter_map(|index| records.get(*index)).any(belongs_to_dtr);
+    let has_dtr = has_images_of_cluster || archives.iter().filter_map(|index| records.get(*index)).any(belongs_to_dtr);
     let plain_registries_to_keep = if has_dtr { 0 } else { 1 };
     let others: Vec<(String, Vec<usize>)> = registries.into_iter().skip(plain_registries_to_keep).collect();
     let is_moved = |index: &usize| others.iter().any(|(_, moved)| moved.contains(index));

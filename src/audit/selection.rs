@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use veritar_core::code::Severity;
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{SeriesPosition, plausible_times};
+use veritar_history::{Schedule, SeriesPosition, plausible_times};
 
 use crate::assessment::{AuditOptions, Part, PartKind, PartStatus};
 use crate::images;
@@ -215,4 +215,21 @@ pub(crate) fn times(
         indexes.into_iter().zip(plausible_times(&positions, now))
     });
     in_series.collect()
+}
+
+/// Returns how often a part is backed up. The archives of several managers from one day show no schedule.
+pub(crate) fn schedule(
+    kind: PartKind,
+    records: &[ArchiveRecord],
+    times: &BTreeMap<usize, Option<Timestamp>>,
+    now: Timestamp,
+) -> Option<Schedule> {
+    let position = |(index, taken): (&usize, &Option<Timestamp>)| {
+        let record = records.get(*index).filter(|record| record.part() == Some(kind))?;
+        let numbered = record.receipt.as_ref().map(|receipt| (&*receipt.series, receipt.sequence));
+        Some(SeriesPosition { numbered, taken: *taken })
+    };
+    let mut positions: Vec<SeriesPosition<'_>> = times.iter().filter_map(position).collect();
+    positions.sort_by_key(|position| position.taken);
+    Schedule::of(positions, now).filter(Schedule::spans_days)
 }

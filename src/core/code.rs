@@ -1596,6 +1596,18 @@ codes! {
         "backups are missing from a series",
         "The backup job did not run, or it failed, at times when it usually runs.",
         "Check the log of the backup job for these dates.";
+    AUDIT_CHAIN_GAP = "audit/chain-gap", Error, Fail,
+        "a chain of incremental backups lacks an archive",
+        "Each archive has only the changes since the one before. A restore succeeds without the missing one, but lacks the files that were added or changed in that run.",
+        "Put the missing archive back, or make a full backup. If the job did not run and tar only excluded these files, nothing is lost.";
+    AUDIT_OLDER_DAMAGED = "audit/older-damaged", Info, Fail,
+        "an older backup of a series does not pass",
+        "You cannot go back to the state of that day. If the archive was once intact, its disk may be failing.",
+        "Run `veritar verify` on the archive for details, and `veritar repair` if you need it.";
+    AUDIT_UNGROUPED = "audit/ungrouped", Warning, Fail,
+        "similar files were not recognised as one series",
+        "If one job writes these files, veritar would not notice that it has stopped or that its backups have shrunk.",
+        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, use `--severity audit/ungrouped=info`.";
     AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Warning, Fail,
         "the data compresses much less than in earlier backups",
         "Encrypted files cannot be compressed, so ransomware may have encrypted the files before this backup. Newly added videos, photos or archives have the same effect.",

@@ -10,13 +10,35 @@
 //!   describes the run, and contains the record.
 //! - The [`Facts`] of a record say what was found, whatever the wording and the severities of its findings.
 //! - A *series* consists of the successive backups of one source, such as the nightly dumps of one database.
+//!
+//! # Example
+//!
+//! ```
+//! use veritar_history::{BackupFile, Grouping};
+//!
+//! let paths = ["web1-01.12.2026.tar", "web2-01.12.2026.tar", "web1-30.11.2026.tar", "web2-30.11.2026.tar"];
+//! let files = paths.map(|path| BackupFile { path, ..BackupFile::default() });
+//! let series = Grouping::default().series(&files, jiff::Timestamp::now());
+//!
+//! assert_eq!(series[0].key, "web1-#");
+//! assert_eq!(paths[series[0].backups[1].index], "web1-01.12.2026.tar");
+//! ```
 
+mod backup_time;
+mod calendar;
 pub mod document;
 mod facts;
 mod loss;
 mod order;
+mod series;
 mod text_or_bytes;
 
+pub use backup_time::{BackupTime, TimeSource};
 pub use facts::{ChainLink, Facts, Listing, ListingReader, LossSigns, suggests_data_loss};
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
+pub use series::{
+    BackupFile, BackupSeries, DatedBackup, GroupRule, Grouping, Level, Schedule, Strays, date_in, directory_words,
+    final_path, had_series_name, identifying_words, intended_path, name_before_rejection, short_name, split_suffix,
+    strays, words_of,
+};

@@ -9,6 +9,11 @@ use super::{SourceFile, source_files};
 const LAYERS: &[(&str, &str, &[&str])] = &[
     ("io/", "crate::", &["tls", "source", "path"]),
     ("archive/", "crate::", &["tar", "cpio", "zip", "detect", "pack", "unpack", "walk"]),
+    (
+        "history/",
+        "crate::",
+        &["calendar", "backup_time", "order", "text_or_bytes", "facts", "document", "series", "loss"],
+    ),
     ("rule/", "crate::", &["extraction"]),
     ("verify/", "crate::", &["document", "digest", "compare", "records", "parity", "error"]),
     ("cli/", "crate::cli::", &["terminal", "args", "read", "reports", "commands"]),

@@ -5,23 +5,20 @@
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, counted, human_bytes, human_duration, shell_quoted};
-use veritar_history::CLOCK_TOLERANCE;
+use veritar_core::{Finding, Location, counted, escaped_short, human_bytes, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
+use veritar_history::{CLOCK_TOLERANCE, Schedule, TimeSource};
 
 use super::Series;
-use super::backup::{self, Backup, Condition, TimeSource};
+use super::backup::{self, Backup, Condition};
+use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
-use super::schedule::Schedule;
 use super::trends::{self, Decline, PERCENT};
 use crate::assessment::{AuditOptions, Readiness};
 use crate::checks::{MAX_REPEATED, repeated};
-
-/// A message names at most this many days without a backup.
-const MAX_NAMED_DAYS: usize = 5;
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;
@@ -38,7 +35,7 @@ struct Ordinary;
 /// Everything that must be known about a series that is ready.
 struct Evidence(Intact, Recent, UsualSize, Ordinary);
 
-/// Checks a series. Returns `None` for one that has ended long ago and has no archives left.
+/// Checks a series. Returns `None` for a single archive that was deleted.
 pub(super) fn check_series(
     group: &Group<'_>,
     sign: Option<ClusterSign>,
@@ -46,11 +43,14 @@ pub(super) fn check_series(
     options: &AuditOptions,
 ) -> Option<Series> {
     let backups = backup::oldest_first(group, options);
-    let past: Vec<&Backup> = backups.iter().filter(|backup| !is_in_future(backup, options)).collect();
-    let schedule = Schedule::of(&past);
-    let mut checks = Checks::new(&group.name, &backups, schedule.as_ref(), records, options);
+    let schedule = Schedule::of(backups.iter().map(Backup::position).collect(), options.restore_time);
+    let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, options);
 
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
+        Some((_, newest)) if group.is_unread => {
+            checks.check_unread(newest);
+            None
+        }
         Some((position, newest)) => checks.check_newest(position, newest, sign),
         None => {
             checks.report_vanished()?;
@@ -58,7 +58,8 @@ pub(super) fn check_series(
         }
     };
     let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
-    let verdict = if evidence.is_some() { by_findings } else { by_findings.max(Readiness::Undecided) };
+    let verdict =
+        if evidence.is_some() || group.is_unread { by_findings } else { by_findings.max(Readiness::Undecided) };
 
     Some(Series {
         name: group.name.clone(),
@@ -90,6 +91,8 @@ fn explained(finding: Finding, why: &str, fix: &str) -> Finding {
 enum BrokenChain<'a> {
     NoFullBackup,
     Link(&'a Backup),
+    /// An archive is missing before the one at this position.
+    Gap(usize),
 }
 
 /// Collects the findings about one series.
@@ -97,6 +100,8 @@ struct Checks<'a> {
     name: &'a str,
     /// All backups, oldest first. Other fields refer to them by position.
     backups: &'a [Backup],
+    has_times_of_copy: bool,
+    gaps: BTreeMap<usize, ChainGap>,
     schedule: Option<&'a Schedule>,
     records: &'a [ArchiveRecord],
     options: &'a AuditOptions,
@@ -109,7 +114,7 @@ struct Checks<'a> {
 
 impl<'a> Checks<'a> {
     fn new(
-        name: &'a str,
+        group: &'a Group<'a>,
         backups: &'a [Backup],
         schedule: Option<&'a Schedule>,
         records: &'a [ArchiveRecord],
@@ -118,7 +123,18 @@ impl<'a> Checks<'a> {
         let sizes = trends::sizes(backups);
         let mut shrunk = sizes.declines;
         shrunk.extend(trends::file_size_of_first(backups));
-        Self { name, backups, schedule, records, options, shrunk, shrank_long_ago: sizes.settled, findings: Vec::new() }
+        Self {
+            name: &group.name,
+            has_times_of_copy: group.has_times_of_copy,
+            gaps: chain_gaps::find(backups, records),
+            backups,
+            schedule,
+            records,
+            options,
+            shrunk,
+            shrank_long_ago: sizes.settled,
+            findings: Vec::new(),
+        }
     }
 
     fn record(&self, backup: &Backup) -> Option<&'a ArchiveRecord> {
@@ -145,6 +161,7 @@ impl<'a> Checks<'a> {
         let size = self.check_size(position);
         let recent = self.check_age(newest);
         self.report_unreadable(position);
+        self.report_damaged(position);
         self.check_rehearsals(newest);
 
         if recent.is_some() {
@@ -180,13 +197,22 @@ impl<'a> Checks<'a> {
     fn check_condition(&mut self, position: usize, newest: &Backup) -> Option<Intact> {
         let name = newest.name();
         let (subject, bad) = match self.chain(position) {
-            Ok(_) => return Some(Intact),
+            Ok(full) => {
+                if let Some((_, gap)) = self.gaps.range(full..=position).next() {
+                    self.add(finding(&code::AUDIT_CHAIN_GAP, gap.message.clone()).with_severity(Severity::Warning));
+                }
+                return Some(Intact);
+            }
+            Err(BrokenChain::Gap(position)) => {
+                return self.refuse(finding(&code::AUDIT_CHAIN_GAP, self.gaps.get(&position)?.message.clone()));
+            }
             Err(BrokenChain::Link(link)) if link.path == newest.path => (name, link),
             Err(BrokenChain::Link(link)) => (format!("{name} is incremental and needs {}, which", link.name()), link),
             Err(BrokenChain::NoFullBackup) => {
                 let message = format!("{name} is incremental, but no full backup was found before it");
                 let why = "An incremental backup contains only the files that have changed.";
-                let fix = "Add the directory with the full backup to the command, or make a full backup.";
+                let fix = "Add the directory with the full backup to the command, or make a full backup. With \
+                    `--exclude`, tar marks even a full backup as incomplete; put `full` into its name.";
                 return self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, fix));
             }
         };
@@ -212,6 +238,11 @@ impl<'a> Checks<'a> {
             }
             if !backup.is_incremental {
                 return Ok(position);
+            }
+            let is_accepted =
+                self.options.severities.get(&code::AUDIT_CHAIN_GAP).is_some_and(|set| set < Severity::Error);
+            if !is_accepted && self.gaps.get(&position).is_some_and(|gap| gap.is_certain) {
+                return Err(BrokenChain::Gap(position));
             }
         }
         Err(BrokenChain::NoFullBackup)
@@ -271,7 +302,7 @@ impl<'a> Checks<'a> {
                 "Check the clocks of this machine and of the machine that made the backup. Then rename the archive.";
             return self.refuse(time_unknown(format!("{name} is dated in the future"), fix));
         }
-        if backup::were_copied(self.backups) {
+        if self.has_times_of_copy {
             let message = format!("{name} may not be the newest backup, because the files have almost the same time");
             self.add(time_unknown(message, DATE_IT));
         }
@@ -291,14 +322,9 @@ impl<'a> Checks<'a> {
         format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(self.name))
     }
 
-    /// Reports a series whose archives were all deleted. Returns `None` if it had stopped anyway, or was never
-    /// repeated.
+    /// Reports a series whose archives were all deleted. Returns `None` if it was never repeated.
     fn report_vanished(&mut self) -> Option<()> {
-        let last = self.backups.last()?;
-        let age = self.options.restore_time.duration_since(last.time?.end);
-        if age > self.schedule?.max_age() {
-            return None;
-        }
+        let last = self.backups.last().filter(|_| self.backups.len() > 1)?;
         let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
         let fix = format!("Find out who has deleted or moved the archives. {}", self.how_to_ignore());
         self.findings.push(
@@ -324,15 +350,40 @@ impl<'a> Checks<'a> {
     }
 
     fn report_missed(&mut self) {
-        let missed = self.schedule.map(|schedule| schedule.missed(self.options.restore_time)).unwrap_or_default();
-        if missed.is_empty() {
-            return;
+        if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
+            self.add(finding(&code::AUDIT_MISSED, message));
         }
-        let day = |time: &Timestamp| time.strftime("%Y-%m-%d").to_string();
-        let days: Vec<String> = missed.iter().take(MAX_NAMED_DAYS).map(day).collect();
-        let more = missed.len().saturating_sub(MAX_NAMED_DAYS);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-        self.add(finding(&code::AUDIT_MISSED, format!("no backup was made on {}{more}", days.join(", "))));
+    }
+
+    fn report_damaged(&mut self, newest: usize) {
+        let older = self.backups.iter().take(newest).rev().filter(|backup| !backup.is_deleted);
+        let describe = |backup: &Backup| match &backup.condition {
+            Condition::Failed(problem) => {
+                Some(format!("{} does not pass: {}", escaped_short(backup.path.as_bytes()), problem.reason))
+            }
+            _ => None,
+        };
+        let mut messages: Vec<String> = older.filter_map(describe).collect();
+        if messages.len() > MAX_REPEATED + 1 {
+            let more = messages.split_off(MAX_REPEATED).len();
+            messages.push(format!("{more} more archives do not pass; `veritar verify` lists them"));
+        }
+        for message in messages {
+            self.add(finding(&code::AUDIT_OLDER_DAMAGED, message));
+        }
+    }
+
+    /// Checks the age and the file size of a backup whose format veritar cannot read.
+    fn check_unread(&mut self, newest: &Backup) {
+        if self.check_age(newest).is_some() {
+            self.report_missed();
+        }
+        if let Some(Decline { value, usual, .. }) = trends::file_size_of_newest(self.backups) {
+            let message = format!("{} has {}, usually {}", newest.name(), human_bytes(value), human_bytes(usual));
+            let why = "The file may be truncated. veritar cannot read its format.";
+            let fix = "Check it with the program that wrote it. If it is complete, use `--severity audit/newest-shrunk=warning`.";
+            self.add(explained(finding(&code::AUDIT_NEWEST_SHRUNK, message), why, fix));
+        }
     }
 
     fn check_compression(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {

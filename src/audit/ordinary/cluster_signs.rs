@@ -4,10 +4,13 @@
 //! count as ready, because UCP cannot be restored from it.
 
 use veritar_core::{base_name_str, parent_path_str};
+use veritar_history::directory_words;
 
 use super::grouping::{File, Group};
 use crate::assessment::PartKind;
-use crate::names::directory_words;
+
+/// The number of components at the end of a path that can name a product, as in `dtr/2026/12/21/images.tar`.
+const NEAREST_COMPONENTS: usize = 5;
 
 /// The reason to believe that a series backs up a part of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,4 +47,11 @@ fn named_part(file: File<'_>) -> Option<PartKind> {
     // A name such as `2026-12-01.tar.gz` says nothing, so the nearest directory with a meaningful name decides.
     let mut directories = parent_path_str(file.path()).rsplit('/');
     PartKind::of_file_name(directories.find(|directory| directory_words(directory).next().is_some())?)
+}
+
+/// Whether a series shows by more than a common word that the audit is about a cluster.
+pub(super) fn is_convincing(group: &Group<'_>, sign: ClusterSign) -> bool {
+    let names_product = |path: &str| path.rsplit('/').take(NEAREST_COMPONENTS).any(PartKind::is_product_in);
+    !matches!(sign, ClusterSign::Name(PartKind::Images | PartKind::Dtr))
+        || group.members.iter().any(|member| names_product(member.file.path()))
 }

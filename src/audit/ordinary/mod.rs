@@ -1,29 +1,30 @@
 //! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
 //!
 //! ```text
-//! records ──► grouping ──► cluster_signs ──► backup ──┬─► schedule ──┬─► checks ──► text, json
-//!                                                     └─► trends ────┘
+//! records ──► grouping ──► cluster_signs ──► backup ──┬─► chain_gaps ─┬─► checks ──► text, json
+//!                                                     └─► trends ─────┘
 //! ```
 //! A *series* is the recurring backups of one thing. A *record* is the JSON report on a verified archive, and is
 //! referred to by its index.
 
 mod backup;
+mod chain_gaps;
 mod checks;
 mod cluster_signs;
 mod grouping;
 mod json;
 mod renamed;
-mod schedule;
 mod text;
 mod trends;
+mod unread;
 
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, human_duration};
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, escaped_short, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::suggests_data_loss;
+use veritar_history::{strays, suggests_data_loss};
 
 use crate::assessment::{AuditOptions, Readiness};
 use crate::record::AuditedArchive as _;
@@ -34,6 +35,15 @@ use grouping::Group;
 
 pub(crate) use json::SeriesDocument;
 pub(crate) use text::write_series;
+
+/// The warnings that even a quiet audit prints.
+const ALARMING_WARNINGS: [&Code; 5] = [
+    &code::AUDIT_CHAIN_GAP,
+    &code::AUDIT_INCOMPRESSIBLE,
+    &code::AUDIT_MISSED,
+    &code::AUDIT_TIME_UNKNOWN,
+    &code::AUDIT_UNGROUPED,
+];
 
 /// The options of an audit that only apply to series.
 #[derive(Debug, Clone, Default)]
@@ -46,6 +56,8 @@ pub struct SeriesOptions {
     pub not_clusters: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub skipped: Vec<SkippedFile>,
+    /// The names of the deleted archives whose series the user has ended.
+    pub ended: BTreeSet<String>,
     /// The options with which the restore steps decrypt archives. If this is empty, veritar asks for the passphrase.
     pub secret_options: String,
 }
@@ -70,6 +82,8 @@ pub struct SeriesAudit {
     pub are_counted: bool,
     /// The names in [`SeriesOptions`] that match no series.
     pub unknown_names: Vec<String>,
+    /// The files that are not backups, and belong to no series.
+    pub(crate) other_files: Vec<String>,
     /// The names of the series that were not checked, each with the reason.
     left_out: Vec<(String, &'static str)>,
     /// The series whose unreadable archives were taken for a cluster, although only their names suggest one.
@@ -101,11 +115,10 @@ impl SeriesAudit {
     }
 
     /// Whether a counted series has a warning that someone should see even if the audit is ready.
-    pub fn needs_attention(&self) -> bool {
+    pub(crate) fn needs_attention(&self) -> bool {
         let mut findings = self.counted().iter().flat_map(|series| &series.findings);
         findings.any(|finding| {
-            let is_alarming = [&code::AUDIT_MISSED, &code::AUDIT_INCOMPRESSIBLE].contains(&finding.code)
-                || suggests_data_loss(finding.code);
+            let is_alarming = ALARMING_WARNINGS.contains(&finding.code) || suggests_data_loss(finding.code);
             is_alarming && finding.severity > Severity::Info
         })
     }
@@ -214,16 +227,24 @@ pub(crate) struct AllSeries<'a> {
 
 impl<'a> AllSeries<'a> {
     pub(crate) fn new(records: &'a [ArchiveRecord], options: &'a AuditOptions) -> Self {
-        let mut groups = Vec::new();
+        let with_sign = |group| {
+            let sign = cluster_signs::find(&group);
+            (group, sign)
+        };
+        let mut groups: Vec<_> = grouping::group(records, options).into_iter().map(with_sign).collect();
+        let is_overruled = |group: &Group<'_>| options.series.not_clusters.iter().any(|name| group.is_meant_by(name));
+        let is_about_cluster = options.requires_cluster()
+            || groups.iter().any(|(group, sign)| {
+                sign.is_some_and(|sign| cluster_signs::is_convincing(group, sign)) && !is_overruled(group)
+            });
+
         let mut not_clusters = BTreeSet::new();
-        for group in grouping::group(records, &options.series.skipped) {
-            let mut sign = cluster_signs::find(&group);
+        for (group, sign) in &mut groups {
             // The user can overrule a name, but neither the content of an archive nor its receipt.
-            if matches!(sign, Some(ClusterSign::Name(_))) && group.is_named_in(&options.series.not_clusters) {
+            if matches!(sign, Some(ClusterSign::Name(_))) && (!is_about_cluster || is_overruled(group)) {
                 not_clusters.extend(group.records().map(|(index, _)| index));
-                sign = None;
+                *sign = None;
             }
-            groups.push((group, sign));
         }
         Self { records, options, groups, not_clusters }
     }
@@ -253,9 +274,24 @@ impl<'a> AllSeries<'a> {
             let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
             match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
                 Some(reason) => audit.left_out.push((group.name.clone(), reason)),
-                None => audit.listed.extend(checks::check_series(group, *sign, self.records, options)),
+                None => match checks::check_series(group, *sign, self.records, options) {
+                    Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
+                        audit.left_out.push((
+                            series.name,
+                            "veritar cannot read its format; its age and size are within the limits",
+                        ));
+                    }
+                    series => audit.listed.extend(series),
+                },
             }
         }
+        self.warn_of_strays(&mut audit.listed);
+
+        let files = self.groups.iter().flat_map(|(group, _)| &group.members).map(|member| member.file);
+        let in_series: BTreeSet<&str> =
+            files.filter(|file| file.record().is_none()).map(grouping::File::path).collect();
+        let skipped = options.series.skipped.iter().map(|file| &file.path);
+        audit.other_files = skipped.filter(|path| !in_series.contains(path.as_str())).cloned().collect();
 
         let backups = audit.counted().iter().flat_map(|series| &series.backups);
         let intact = backups.filter(|backup| backup.condition == Condition::Intact).filter_map(|backup| backup.record);
@@ -267,9 +303,38 @@ impl<'a> AllSeries<'a> {
         }
 
         let names = options.series.ignored.iter().chain(&options.series.not_clusters);
-        let is_known = |name: &&String| self.groups.iter().any(|(group, _)| group.is_named(name));
+        let is_known = |name: &&String| self.groups.iter().any(|(group, _)| group.is_meant_by(name));
         audit.unknown_names = names.filter(|name| !is_known(name)).cloned().collect();
         audit
+    }
+
+    /// Adds a warning to the newest of each set of similar files that could not be grouped.
+    fn warn_of_strays(&self, listed: &mut [Series]) {
+        let groups = self.groups.iter().map(|(group, _)| group).filter(|group| !group.is_declared);
+        let single = |group: &Group<'a>| {
+            let [only] = &group.members[..] else { return None };
+            let position = listed.binary_search_by(|series| series.name.cmp(&group.name)).ok()?;
+            Some((position, (only.file.describe(), only.dated.time?)))
+        };
+        let (positions, singles): (Vec<usize>, Vec<_>) = groups.filter_map(single).unzip();
+        for found in strays(&singles, self.options.restore_time) {
+            let Some(series) = found.indexes.last().and_then(|newest| listed.get_mut(*positions.get(*newest)?)) else {
+                continue;
+            };
+            let message = format!(
+                "{} and {} similar files each count as a series, so their ages and sizes were not compared; if one job \
+                 writes them, add `--group {}`",
+                escaped_short(series.name.as_bytes()),
+                found.indexes.len() - 1,
+                shell_quoted(&found.rule)
+            );
+            series.findings.push(self.options.severities.apply(Finding::new(
+                &code::AUDIT_UNGROUPED,
+                Location::whole(),
+                message,
+            )));
+            series.verdict = series.verdict.max(Readiness::of(&series.findings, self.options.fail_on_warning));
+        }
     }
 
     fn is_in_cluster(&self, index: usize, record: &ArchiveRecord) -> bool {
@@ -293,6 +358,10 @@ impl<'a> AllSeries<'a> {
         }
         let mut existing = records().filter(|record| !record.is_deleted).peekable();
         let is_ended = |record: &ArchiveRecord| record.receipt.as_ref().is_some_and(|receipt| receipt.ended);
-        (existing.peek().is_some() && existing.all(is_ended)).then_some("it was ended with `veritar series --end`")
+        let has_ended = match existing.peek() {
+            Some(_) => existing.all(is_ended),
+            None => group.members.iter().all(|member| self.options.series.ended.contains(member.file.path())),
+        };
+        has_ended.then_some("it was ended with `veritar series --end`")
     }
 }

@@ -9,13 +9,10 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_archive::FileName;
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::document::{ArchiveRecord, is_much_smaller};
+use veritar_history::{final_path, words_of};
 
 use super::SkippedFile;
 use super::grouping::{File, Group};
-use crate::names::series_of;
-
-/// The suffixes that programs give a file until they have finished writing it.
-const TEMPORARY_SUFFIXES: [&str; 5] = [".tmp", ".temp", ".part", ".partial", ".inprogress"];
 
 /// The suffixes of logs, listings, checksums, signatures and other files that only describe an archive.
 const DESCRIBING_SUFFIXES: [&str; 20] = [
@@ -47,11 +44,6 @@ const WRITING_TIME: SignedDuration = SignedDuration::from_mins(10);
 /// Words in the name of a link to the newest archive, or in the name of its directory.
 const ALIAS_WORDS: [&str; 4] = ["latest", "last", "current", "newest"];
 
-/// Returns the path that a temporary file gets once it is complete, or `None` if the file is not temporary.
-pub(super) fn final_path(path: &str) -> Option<&str> {
-    TEMPORARY_SUFFIXES.iter().find_map(|suffix| path.strip_suffix(suffix))
-}
-
 /// Whether a file was modified so recently that its job may still be running.
 fn may_be_open(modified: Option<Timestamp>, now: Timestamp) -> bool {
     modified.is_some_and(|modified| now.duration_since(modified).abs() < WRITING_TIME)
@@ -66,6 +58,9 @@ pub(super) fn replaced_archives<'a>(
     records: &[ArchiveRecord],
     skipped: &'a [SkippedFile],
 ) -> BTreeMap<&'a str, &'a str> {
+    if skipped.is_empty() {
+        return BTreeMap::new();
+    }
     let existing = || records.iter().filter(|record| !record.is_deleted);
     let paths: BTreeSet<&str> = existing().map(|record| &*record.source).collect();
     let mut last_written = BTreeMap::<(String, &str), &ArchiveRecord>::new();
@@ -87,7 +82,7 @@ pub(super) fn replaced_archives<'a>(
                 let continues_series = file.modified >= last.modified && !is_much_smaller(file.bytes, last.bytes);
                 continues_series.then_some(path)
             }
-            None if has_describing_suffix(&file.path) => None,
+            None if file.path.rsplit('.').next().is_some_and(is_describing_suffix) => None,
             None => without_suffixes(&file.path).find(|path| FileName::new(path.as_bytes()).promise().is_backup()),
         };
         replaced.extend(original.map(|original| (&*file.path, original)));
@@ -95,14 +90,13 @@ pub(super) fn replaced_archives<'a>(
     replaced
 }
 
-fn has_describing_suffix(path: &str) -> bool {
-    let suffix = path.rsplit('.').next().unwrap_or_default();
+pub(super) fn is_describing_suffix(suffix: &str) -> bool {
     DESCRIBING_SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix))
 }
 
-/// Returns the series of a path and its last extension, which [`series_of`] removes from the name of a tar.
+/// Returns the words of a path and its last extension, which [`words_of`] removes from the name of a tar.
 fn pattern(path: &str) -> (String, &str) {
-    (series_of(path), base_name_str(path).rsplit('.').next().unwrap_or_default())
+    (words_of(path), base_name_str(path).rsplit('.').next().unwrap_or_default())
 }
 
 /// Returns `b/shop.sql.gz`, `b/shop.sql` and `b/shop` for `b/shop.sql.gz.locked`.

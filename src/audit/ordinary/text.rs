@@ -47,6 +47,7 @@ pub(crate) fn write_series(
         out.headline(&format!("  ignored series {}: ", escaped(name.as_bytes())), reason)?;
     }
     if options.has_audit_hints {
+        write_other_files(out, &audit.series.other_files, options)?;
         write_hints(out, audit, options)?;
     }
     Ok(())
@@ -175,6 +176,20 @@ fn write_uncounted(out: &mut dyn TextWriter, listed: &[Series], options: AuditTe
         out.prose("", "Other series do not count for the verdict on a cluster; use --all-series to include them.")?;
     }
     Ok(())
+}
+
+fn write_other_files(out: &mut dyn TextWriter, files: &[String], options: AuditTextOptions) -> io::Result<()> {
+    if options.is_verbose {
+        for file in files {
+            writeln!(out, "  ignored file {}: it does not look like a backup", escaped(file.as_bytes()))?;
+        }
+    }
+    let advice = if options.is_verbose { "" } else { "; --verbose gives the names" };
+    match files.len() {
+        0 => Ok(()),
+        1 => out.prose("", &format!("1 other file does not look like a backup and was ignored{advice}.")),
+        count => out.prose("", &format!("{count} other files do not look like backups and were ignored{advice}.")),
+    }
 }
 
 /// Writes what the audit has assumed, and the options that change it.

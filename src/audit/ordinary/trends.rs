@@ -74,6 +74,13 @@ pub(super) fn file_size_of_first(backups: &[Backup]) -> Option<(usize, Decline)>
     is_much_smaller(decline.value, decline.usual).then_some((position, decline))
 }
 
+/// Compares the file size of the newest backup with those of the others, for files that cannot be read.
+pub(super) fn file_size_of_newest(backups: &[Backup]) -> Option<Decline> {
+    let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
+    let samples = full.map(|(position, backup)| Sample { position, value: backup.bytes, time: backup.start() });
+    follow(samples, is_much_smaller).declines.remove(&backups.len().checked_sub(1)?)
+}
+
 /// Follows the compression ratio of the backups that are compressed in the same way as `newest`.
 pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[ArchiveRecord]) -> Trend {
     let mut samples = Vec::new();

@@ -274,8 +274,7 @@ impl VerifiedArchive<'_> {
 /// Whether a file is named like a backup of Swarm, UCP or DTR. If no rules recognise such an archive, it has the wrong
 /// content, and must not pass as a backup of ordinary files.
 pub fn is_named_like_cluster_backup(path: &str) -> bool {
-    // Ordinary backups are often called `images`.
-    PartKind::of_file_name(base_name_str(path)).is_some_and(|part| part != PartKind::Images)
+    PartKind::is_product_in(base_name_str(path))
 }
 
 /// Rehearses the restore of an archive. For the images of DTR, `metadata` must be the backup of the DTR metadata.

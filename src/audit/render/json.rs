@@ -28,9 +28,12 @@ pub struct AuditDocument<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     series: Vec<SeriesDocument<'a>>,
     /// Series that were left out with an option, that were ended with `veritar series --end`, or that are only a link
-    /// to an archive of another series.
+    /// to an archive of another series. Series in an unknown format are also here, if their age and size are normal.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ignored_series: Vec<&'a str>,
+    /// Files that were ignored, because nothing shows that they are backups.
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    unchecked: &'a [String],
     /// Files and directories that could not be read, each with the reason.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     unread: &'a [String],
@@ -116,6 +119,7 @@ pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_bl
             .iter()
             .map(|series| SeriesDocument::of(series, audit, records, &mut names))
             .collect(),
+        unchecked: &audit.series.other_files,
         ignored_series: audit.series.left_out().collect(),
         unread: &audit.unread,
         unidentified: audit.unidentified.iter().filter_map(|index| Some(&*records.get(*index)?.source)).collect(),

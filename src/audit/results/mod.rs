@@ -377,8 +377,15 @@ impl Results {
             if !is_in_scope {
                 return None;
             }
+            // An earlier run may have named the directory differently, which would put the archive into another series.
+            let as_typed = |(typed, absolute): (&ArchivePath, &String)| {
+                let below = entry.path.strip_prefix(absolute.trim_end_matches('/'))?.strip_prefix('/')?;
+                Some(format!("{}/{below}", typed.name().trim_end_matches('/')))
+            };
+            let respelled = paths.iter().zip(&audited).find_map(as_typed);
+            let record = entry.archive?;
             // The lists of blobs are long, and only needed for a restore.
-            Some(ArchiveRecord { blobs: None, is_deleted: true, ..entry.archive? })
+            Some(ArchiveRecord { source: respelled.unwrap_or(record.source), blobs: None, is_deleted: true, ..record })
         })
     }
 

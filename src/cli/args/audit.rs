@@ -63,9 +63,9 @@ pub(crate) struct Audit {
     pub(crate) ignore_series: Vec<String>,
     /// Audit a series as ordinary backups, despite its name
     ///
-    /// A file name with a word such as swarm, ucp, images or metadata suggests the backup of a cluster. If the content
+    /// A file name with a word such as swarm or ucp suggests the backup of a cluster. If the content
     /// is something else, the verdict is undecided, because the wrong directory may have been archived. Use this option
-    /// if the word means something else, as in product-images. This option can be repeated.
+    /// if the word means something else, as in drone-swarm. This option can be repeated.
     #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) not_cluster: Vec<String>,
     /// Maximum age of the newest backups
@@ -73,8 +73,7 @@ pub(crate) struct Audit {
     /// A series is not ready if its newest backup is older than this. The same applies to each part of a cluster. Give
     /// a duration such as 26h or 8d. A number without a unit means days.
     ///
-    /// By default, the limit for a series is twice the usual time between its backups, plus two days. The backups of a
-    /// cluster have no default limit.
+    /// By default, the limit is twice the usual time between the backups, plus two days. A single backup has no limit.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Maximum time between the backups of the parts
@@ -217,6 +216,7 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.severities = verifying.severities.clone();
     options.clusters.clone_from(&args.selection.cluster);
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
+    options.grouping = args.search.groups.grouping();
     options.series.counts_all = args.all_series;
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();

@@ -23,6 +23,8 @@ use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum};
+use jiff::tz::TimeZone;
+use veritar_history::{GroupRule, Grouping};
 
 use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
@@ -135,6 +137,25 @@ pub(crate) struct SearchArgs {
     /// `old/*.tar`, matches a path relative to the directory that you gave.
     #[arg(long = "exclude-path", alias = "exclude", value_name = "PATTERN", hide_short_help = true)]
     pub(crate) exclude: Vec<String>,
+    #[command(flatten)]
+    pub(crate) groups: GroupArgs,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct GroupArgs {
+    /// Treat the matching files as one series of backups (repeatable)
+    ///
+    /// Use this option if veritar does not recognise which files one job has written. GLOB matches the end of a path,
+    /// as in `shop=shop-*.tar.gz` or `web=web/*/files.tar`. The first match applies. An archive with a receipt stays in
+    /// the series of that receipt.
+    #[arg(long, value_name = "NAME=GLOB", env = "VERITAR_GROUP", hide_env = true, hide_short_help = true)]
+    group: Vec<GroupRule>,
+}
+
+impl GroupArgs {
+    pub(crate) fn grouping(&self) -> Grouping {
+        Grouping { rules: self.group.clone(), zone: TimeZone::system() }
+    }
 }
 
 #[derive(Debug, ClapArgs)]

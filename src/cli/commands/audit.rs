@@ -7,8 +7,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use veritar_audit::{
     Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, Series,
-    SkippedFile, add_receipts, audit, audit_document, summarize, without_rejected, write_audit, write_audit_with,
-    write_audited_archives,
+    SkippedFile, add_receipts, add_times, audit, audit_document, ended_and_deleted, summarize, without_rejected,
+    write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::escaped;
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
@@ -96,6 +96,8 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
     }
 
+    add_times(&mut records, &auditing);
+    auditing.series.ended = ended_and_deleted(&records);
     let mut audit = audit(&records, &auditing);
     packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
@@ -112,7 +114,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
         if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
-    let is_all_well = audit.verdict == Readiness::Ready && !audit.series.needs_attention();
+    let is_all_well = audit.verdict == Readiness::Ready && !audit.needs_attention();
     let is_silent = args.reading.effort.quiet && reports.format == VerdictFormat::Text && is_all_well;
     Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
 }

@@ -13,10 +13,11 @@ use jiff::Timestamp;
 use veritar_audit::{
     PartKind, Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, history_error, in_series,
     is_named_like_cluster_backup, missing_for_sandbox, open_directory, read_rehearsals, rehearse,
-    rehearsed_with_images, time_in_name, without_rejected,
+    rehearsed_with_images, without_rejected,
 };
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_history::document::Overall;
+use veritar_history::{Grouping, TimeSource};
 use veritar_io::ArchivePath;
 use veritar_report::{TextOutput, TextWriter, empty_directory};
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
@@ -27,7 +28,7 @@ use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
-use crate::cli::args::{CheckArgs, ReadArgs, ReportFormat, options, values};
+use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::batch::{Batch, Verified};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -99,6 +100,8 @@ pub(crate) struct RehearseArgs {
     #[command(flatten)]
     selection: SelectionArgs,
     #[command(flatten)]
+    groups: GroupArgs,
+    #[command(flatten)]
     pub(crate) checks: CheckArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
@@ -109,7 +112,7 @@ const SUSPICIOUS_DURATION: Duration = Duration::from_hours(24);
 
 pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    let (archives, empty_directories) = newest_archives(&args.archives, &args.selection)?;
+    let (archives, empty_directories) = newest_archives(&args.archives, &args.selection, &args.groups.grouping())?;
     check_arguments(args)?;
     let verifying = options::verify_options(&args.checks, &args.reading, None)?;
     let inputs = Inputs::new(&archives, &args.reading);
@@ -196,6 +199,7 @@ fn default_work_dir() -> PathBuf {
 fn newest_archives(
     paths: &[ArchivePath],
     selection: &SelectionArgs,
+    grouping: &Grouping,
 ) -> Result<(Vec<ArchivePath>, Vec<ArchivePath>), CliError> {
     let mut archives = Vec::new();
     let mut empty_directories = Vec::new();
@@ -210,31 +214,19 @@ fn newest_archives(
         }
         empty_directories.extend(found.empty_directories);
         let found = select_by_receipts(without_rejected(found.paths, paths), selection)?;
-        archives.extend(newest_of_each_series(&found));
+        archives.extend(newest_of_each_series(&found, grouping));
     }
     Ok((archives, empty_directories))
 }
 
-/// Removes the digits from a file name that contains no date. Such digits are a counter, as in `swarm-17.tar`, and do
-/// not start a new series.
-fn name_without_counter(archive: &ArchivePath) -> String {
-    let name = archive.name();
-    match name.rsplit_once('/') {
-        Some((directory, file)) if time_in_name(file).is_none() => {
-            format!("{directory}/{}", file.replace(|letter: char| letter.is_ascii_digit(), ""))
-        }
-        _ => name,
-    }
-}
-
 /// Returns the newest archive of each series. If the size of that archive shows that it is damaged, older archives are
 /// added as well, up to the first one that may be intact.
-fn newest_of_each_series(archives: &[ArchivePath]) -> Vec<ArchivePath> {
+fn newest_of_each_series(archives: &[ArchivePath], grouping: &Grouping) -> Vec<ArchivePath> {
     let mut newest = Vec::new();
-    for series in in_series(archives, name_without_counter) {
+    for series in in_series(archives, grouping, |_| None) {
         if series.len() > 1
             && let Some(last) = series.last()
-            && last.is_undated
+            && last.time.is_none_or(|time| time.source == TimeSource::File)
         {
             output::print_warning(&format!(
                 "{} was chosen as the newest of {} archives by its modification time, which copying may have changed; \

@@ -140,10 +140,12 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
 
     search::report_excluded(&found, &args.reading.effort);
     search::report_other_files(&found, &args.reading.effort, args.verbose);
-    let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths));
+    let grouping = args.search.groups.grouping();
+    let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths, &grouping));
     let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
         .with_unchecked(found.other_files)
+        .with_grouping(grouping)
         .with_accepting_command(accepting_command(typed));
     for (path, error) in found.errors {
         let (source, message) = (path.name(), format!("failed to read it: {error}"));

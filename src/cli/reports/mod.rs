@@ -1,5 +1,6 @@
 //! Writes verdicts in the formats that `--format` and `--report` name.
 
+mod html_series;
 pub(crate) mod report_file;
 pub(crate) mod rows;
 pub(crate) mod run_log;

@@ -13,9 +13,8 @@ use std::io::{self, Read as _, Write};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::Value;
-use veritar_audit::time_in_name;
 use veritar_core::human_duration;
+use veritar_history::Grouping;
 use veritar_history::document::{Overall, Report};
 use veritar_report::{
     ArchiveReport, Claim, JsonLines, SigningKey, Summary, TextWriter, VerificationRun, archive_record,
@@ -23,6 +22,7 @@ use veritar_report::{
     write_text,
 };
 
+use super::html_series::SeriesOfArchives;
 use super::spool::Spool;
 use super::{Reports, current_directory, pipeline_writer, write_evidence};
 use crate::cli::args::{RunArgs, VerdictFormat};
@@ -52,6 +52,7 @@ struct SpooledResults {
     is_needed: bool,
     text: Spool,
     archives: Spool,
+    grouping: Grouping,
     /// The first error from storing a result, which is reported when the reports are written.
     error: Option<io::Error>,
 }
@@ -66,7 +67,13 @@ impl<'a> RunLog<'a> {
             started: Timestamp::now(),
             summary: Summary::default(),
             single: is_single.then(Vec::new),
-            spooled: SpooledResults { is_needed, text: Spool::default(), archives: Spool::default(), error: None },
+            spooled: SpooledResults {
+                is_needed,
+                text: Spool::default(),
+                archives: Spool::default(),
+                grouping: Grouping::default(),
+                error: None,
+            },
             unchecked: Vec::new(),
             accepting_command: None,
         }
@@ -75,6 +82,12 @@ impl<'a> RunLog<'a> {
     /// Adds the names of files in the directories that were not checked.
     pub(crate) fn with_unchecked(self, unchecked: Vec<String>) -> Self {
         Self { unchecked, ..self }
+    }
+
+    /// Sets how the HTML report sorts the archives into series.
+    pub(crate) fn with_grouping(mut self, grouping: Grouping) -> Self {
+        self.spooled.grouping = grouping;
+        self
     }
 
     /// Sets the command line to suggest if no rules match an intact archive.
@@ -207,7 +220,12 @@ impl SpooledResults {
             }
             _ => {
                 let is_html = format == VerdictFormat::Html;
-                let lines = self.archives.lines()?.map(|line| if is_html { with_time_in_name(&line?) } else { line });
+                let series =
+                    if is_html { Some(SeriesOfArchives::new(self.archives.lines()?, &self.grouping)?) } else { None };
+                let lines = self.archives.lines()?.enumerate().map(|(index, line)| match &series {
+                    Some(series) => series.add_to(index, &line?),
+                    None => line,
+                });
                 let archives = JsonLines::new(lines);
                 // The times are rounded down to whole seconds, because fractions mean nothing here.
                 let [started, finished] =
@@ -226,16 +244,4 @@ impl SpooledResults {
             }
         }
     }
-}
-
-/// Adds the date in an archive's file name to its JSON record, for the HTML report. That date says more about the
-/// backup than the modification time, which changes when the file is copied.
-fn with_time_in_name(record: &str) -> io::Result<String> {
-    let mut fields: serde_json::Map<String, Value> = serde_json::from_str(record)?;
-    let source = fields.get("source").and_then(Value::as_str).unwrap_or_default();
-    let file_name = source.rsplit('/').next().unwrap_or_default();
-    if let Some(time) = time_in_name(file_name) {
-        fields.insert("time_in_name".to_owned(), time.to_string().into());
-    }
-    Ok(serde_json::to_string(&fields)?)
 }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
 
 use super::{Database, Overall, RegistryBlobs, TextOrBytes};
+use crate::backup_time::BackupTime;
 use crate::facts::Facts;
 
 /// One archive. If it could not be read, only `source`, `verdict` and `error` are meaningful.
@@ -109,6 +110,9 @@ pub struct ArchiveRecord {
     /// each kind of secret.
     #[serde(skip)]
     pub opened_with: Option<SecretOptions>,
+    /// The time in the path, as it is read together with the other names of the series.
+    #[serde(skip)]
+    pub time_in_path: Option<BackupTime>,
     /// Whether the archive no longer exists. Such an archive is only listed to show the history of the backups.
     #[serde(skip)]
     pub is_deleted: bool,

@@ -106,7 +106,7 @@ function text(value) {
 
 /** What the page shows of an archive in every place. */
 function backup(archive, listed = {}) {
-  const time = Date.parse(listed.made ?? archive.made ?? archive.time_in_name ?? archive.modified);
+  const time = Date.parse(listed.made ?? archive.made ?? archive.time_in_series ?? archive.modified);
   const product = archive.rules?.[0]?.product;
   return {
     archive,
@@ -120,9 +120,9 @@ function backup(archive, listed = {}) {
   };
 }
 
-/** No rules recognise a damaged archive, but its name differs from the others only in numbers. */
+/** No rules recognise a damaged archive, so it gets the part of the others in its series. */
 function withPartsOfSeries(backups) {
-  const series = (each) => each.name.replace(/\d+/g, "0");
+  const series = (each) => each.archive.series;
   const parts = new Map(backups.filter((each) => each.archive.rules?.length).map((each) => [series(each), each.part]));
   return backups.map((each) => (each.archive.rules?.length ? each : { ...each, part: parts.get(series(each)) ?? each.part }));
 }

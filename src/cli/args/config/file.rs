@@ -4,6 +4,7 @@ use std::path::Path;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Limits, escaped_path, parse_duration};
+use veritar_history::GroupRule;
 use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in, parse_toml};
 use veritar_verify::SeverityOverrides;
 
@@ -76,6 +77,7 @@ impl ValueKind {
                 let has_unit = text.ends_with(char::is_alphabetic);
                 (has_unit && parse_duration(text).is_some(), "a duration such as \"26h\" or \"8d\"".to_owned())
             }
+            Self::Groups => (text.parse::<GroupRule>().is_ok(), "NAME=GLOB, such as \"shop=shop-*.tar.gz\"".to_owned()),
             Self::Flag => (["true", "false"].contains(&text), "true or false".to_owned()),
             Self::Number(range) => {
                 let is_valid = text.parse().is_ok_and(|number| range.contains(&number));

@@ -63,6 +63,8 @@ enum ValueKind {
     Duration,
     /// `true` or `false`, for an option without a value.
     Flag,
+    /// Series in the form `NAME=GLOB`.
+    Groups,
     Number(RangeInclusive<usize>),
     /// A percentage of the archive's size, or `none`.
     Redundancy,
@@ -75,7 +77,7 @@ enum ValueKind {
 impl ValueKind {
     /// Whether the key takes several values.
     fn is_list(&self) -> bool {
-        matches!(self, Self::Files | Self::Directories | Self::Rules)
+        matches!(self, Self::Files | Self::Directories | Self::Groups | Self::Rules)
     }
 }
 
@@ -84,6 +86,7 @@ const KEYS: &[Key] = &[
     Key { name: "allow-unknown", kind: ValueKind::Flag, default: &["false"] },
     Key { name: "archive-hash", kind: ValueKind::Digests, default: &[] },
     Key { name: "fail-on", kind: ValueKind::Word(["error", "warning"]), default: &["error"] },
+    Key { name: "group", kind: ValueKind::Groups, default: &[] },
     Key { name: "hash", kind: ValueKind::Digests, default: &["sha256"] },
     Key { name: "max-age", kind: ValueKind::Duration, default: &[] },
     Key { name: "passphrase-file", kind: ValueKind::Files, default: &[] },

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use veritar_audit::date_in;
 use veritar_core::{base_name, escaped, escaped_path, shell_quoted};
 use veritar_history::document::Receipt;
+use veritar_history::{TimeSource, date_in};
 use veritar_io::ArchivePath;
 use veritar_report::{ComparedDirectory, Completeness, write_directory_diff, write_directory_diff_document};
 use veritar_verify::{
@@ -134,8 +134,8 @@ fn named_time(archive: &ArchivePath, args: &Diff) -> Option<NamedTime> {
         Some(member) => date_in(&String::from_utf8_lossy(base_name(member))),
         None => with_link_target(archive).find_map(|path| date_in(path.file_name()?)),
     }?;
-    let seconds = TimeRange { earliest: stated.earliest, latest: stated.latest };
-    Some(NamedTime { seconds, has_zone: stated.has_zone })
+    let seconds = TimeRange { earliest: stated.start, latest: stated.end };
+    Some(NamedTime { seconds, has_zone: stated.source == TimeSource::Stated })
 }
 
 /// Writes the report, and returns the exit code for it.

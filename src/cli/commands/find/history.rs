@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use veritar_audit::{in_series, time_in_name};
+use veritar_audit::in_series;
+use veritar_history::Grouping;
 use veritar_io::ArchivePath;
 use veritar_report::FoundMember;
 
@@ -18,30 +19,42 @@ pub(super) struct SearchedArchive {
 }
 
 /// The archive that follows another one in its series.
-struct Successor {
+pub(super) struct Successor {
     name: String,
     is_intact: bool,
 }
 
-/// Sorts the archives from the oldest to the newest.
-pub(super) fn sort_by_age(archives: &mut [SearchedArchive]) {
-    archives.sort_by_cached_key(|SearchedArchive { path, found, .. }| {
-        let file_name = path.file_name().unwrap_or_default();
-        let newest = || found.newest.and_then(|seconds| Timestamp::from_second(seconds).ok());
-        // The time of the file breaks ties, because two backups without changes have the same newest member.
-        (time_in_name(file_name).or_else(newest), path.modified())
-    });
+/// Sorts the archives from the oldest to the newest. Returns the next archive of its series for the name of each.
+pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping) -> BTreeMap<String, Successor> {
+    // An archive that was named twice is grouped once, so that it does not follow itself.
+    let by_path: BTreeMap<&ArchivePath, &SearchedArchive> =
+        archives.iter().map(|archive| (&archive.path, archive)).collect();
+    let paths: Vec<ArchivePath> = by_path.keys().copied().cloned().collect();
+    let newest_member = |path: &ArchivePath| Timestamp::from_second(by_path.get(path)?.found.newest?).ok();
+
+    let mut ages = BTreeMap::new();
+    let mut successors = BTreeMap::new();
+    for series in in_series(&paths, grouping, |index| newest_member(paths.get(index)?)) {
+        // The times only interleave the series. They must not change the order within one.
+        let mut time = None;
+        for (position, member) in series.iter().enumerate() {
+            time = time.max(member.time.map(|time| time.cautious(newest_member(member.archive)).start));
+            ages.insert(member.archive, (time, position, member.archive.modified()));
+        }
+        for [member, next] in series.array_windows() {
+            let is_intact = by_path.get(next.archive).is_some_and(|next| next.is_intact);
+            successors.insert(member.archive.name(), Successor { name: next.archive.name(), is_intact });
+        }
+    }
+    archives.sort_by_key(|archive| ages.get(&archive.path).copied());
+    successors
 }
 
 /// Returns the members of all archives, sorted by path and then by age. `archives` must be sorted by age.
-pub(super) fn history(archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
-    if archives.iter().all(|archive| archive.found.members.is_empty()) {
-        return Vec::new();
-    }
-    let successors = successors(&archives);
+pub(super) fn history(archives: Vec<SearchedArchive>, successors: &BTreeMap<String, Successor>) -> Vec<FoundMember> {
     let mut members = sorted_members(archives);
     for versions in members.chunk_by_mut(|left, right| left.member.path == right.member.path) {
-        mark_removals(versions, &successors);
+        mark_removals(versions, successors);
     }
     members
 }
@@ -68,24 +81,6 @@ fn sorted_members(archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
         is_replaced
     });
     members
-}
-
-/// Maps the name of each archive to the next archive of its series. `archives` must be sorted by age.
-fn successors(archives: &[SearchedArchive]) -> BTreeMap<String, Successor> {
-    // An archive that was named twice keeps only one position, so that it does not follow itself.
-    let positions: BTreeMap<&ArchivePath, usize> =
-        archives.iter().enumerate().map(|(position, archive)| (&archive.path, position)).collect();
-    let paths: Vec<ArchivePath> = positions.keys().copied().cloned().collect();
-
-    let mut successors = BTreeMap::new();
-    for series in in_series(&paths, ArchivePath::name) {
-        let ordered: BTreeSet<usize> = series.iter().filter_map(|item| positions.get(item.archive).copied()).collect();
-        let series: Vec<&SearchedArchive> = ordered.into_iter().filter_map(|position| archives.get(position)).collect();
-        for (archive, next) in series.iter().zip(series.iter().skip(1)) {
-            successors.insert(archive.path.name(), Successor { name: next.path.name(), is_intact: next.is_intact });
-        }
-    }
-    successors
 }
 
 /// Marks each version of one path after which the path disappeared from its series.

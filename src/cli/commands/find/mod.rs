@@ -16,8 +16,7 @@ use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_docu
 use veritar_verify::{NamePattern, Progress};
 
 use crate::cli::args::archive_path::path_parser;
-use crate::cli::args::secrets::Secrets;
-use crate::cli::args::secrets::SharedSecrets;
+use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
 use crate::cli::read::cat_command::{cat_command, quoted_member};
@@ -26,7 +25,7 @@ use crate::cli::read::member_source::{MemberSource, SourceKind};
 use crate::cli::read::{charset, search};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use history::{SearchedArchive, history, sort_by_age};
+use history::{SearchedArchive, history, put_in_order};
 use member_search::{ArchiveMembers, MemberSearch};
 use suggestion::WiderPatterns;
 
@@ -138,9 +137,9 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
 
     let unread = count.saturating_sub(searched.len());
     let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
-    sort_by_age(&mut searched);
+    let successors = put_in_order(&mut searched, &args.search.groups.grouping());
     let command = command_for_newest(args, &searched);
-    let found = history(searched);
+    let found = history(searched, &successors);
     write(args, &found, count, unread, command.as_deref())?;
     if let Some(suggestion) = suggestion
         && found.is_empty()

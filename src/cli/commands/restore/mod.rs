@@ -17,10 +17,11 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueHint};
-use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{
     Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, ClusterRestore, PartKind, Readiness,
-    add_receipts, audit, without_rejected, write_audit_with, write_restore_losses, write_restore_step,
+    add_receipts, add_times, audit, without_rejected, write_audit_with, write_restore_losses, write_restore_step,
 };
 use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
@@ -226,6 +227,9 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     let mut verifying = options::verify_options(&args.checks, &args.reading, None)?;
     verifying.read.blobs = true;
     let mut audit_options = AuditOptions::at(Timestamp::now());
+    audit_options.grouping.zone = TimeZone::system();
+    // Backups stop when their cluster is lost, so their age is no reason to refuse a restore.
+    audit_options.max_age = Some(SignedDuration::MAX);
     audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
     audit_options.clusters = args.cluster.iter().cloned().collect();
 
@@ -252,6 +256,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
         }
     });
     add_receipts(&mut records, &archives);
+    add_times(&mut records, &audit_options);
     // The steps decrypt with the same secrets that have just opened the archives. They therefore use veritar, and
     // not gpg. gpg takes only one passphrase, exactly as it is in the file, and needs keys to be imported first.
     let options = restore_options(&args.reading.keys);

@@ -1,5 +1,8 @@
 //! Audits of series that belong to no cluster, through the program.
 
+mod chains;
+mod histories;
+mod jobs;
 mod layouts;
 mod model;
 mod schedules;
@@ -158,19 +161,21 @@ fn series_are_found_by_their_names() {
 
 #[test]
 fn a_name_that_suggests_a_cluster_needs_a_decision() {
-    let shell = three_nights_and("night product-images-2030-01-0{3,4}.tgz");
+    assert_eq!(audit(&three_nights_and("night {images,metadata}-2030-01-0{3,4}.tgz"), "").0, 0);
+
+    let shell = three_nights_and("night drone-swarm-2030-01-0{3,4}.tgz");
     let (exit, out, _) = shell.run(AUDIT);
-    assert!(exit == 3 && out.contains("--not-cluster 'product-images-*'"), "{out}");
+    assert!(exit == 3 && out.contains("--not-cluster 'drone-swarm-*'"), "{out}");
     assert!(out.contains("audit/wrong-content"), "{out}");
-    assert_eq!(audit(&shell, "--not-cluster 'product-images-*'").0, 0);
+    assert_eq!(audit(&shell, "--not-cluster 'drone-swarm-*'").0, 0);
     for options in ["--parts ucp", "--parts ucp --all-series"] {
-        assert_eq!(audit(&shell, &format!("--not-cluster product-images {options}")).0, 3, "{options}");
+        assert_eq!(audit(&shell, &format!("--not-cluster drone-swarm {options}")).0, 3, "{options}");
     }
 
-    // A damaged archive with that name is taken for the images of a cluster.
-    shell.ok("truncate -s 99 b/product-images-2030-01-04.tgz");
-    assert!(shell.run(AUDIT).1.contains("--not-cluster 'product-images-*'"));
-    let (exit, report) = audit(&shell, "--not-cluster product-images");
+    // A damaged archive with that name is taken for a part of a cluster.
+    shell.ok("truncate -s 99 b/drone-swarm-2030-01-04.tgz");
+    assert!(shell.run(AUDIT).1.contains("--not-cluster 'drone-swarm-*'"));
+    let (exit, report) = audit(&shell, "--not-cluster drone-swarm");
     assert_eq!((exit, &report["sets"], codes(&report["series"][0])), (1, &json!([]), vec!["audit/newest-failed"]));
 }
 

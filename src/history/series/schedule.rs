@@ -6,7 +6,7 @@ use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::backup::Backup;
+use crate::order::{CLOCK_TOLERANCE, SeriesPosition};
 
 const HOURS_PER_DAY: i64 = 24;
 
@@ -37,8 +37,11 @@ const SEARCHED_INTERVALS: i64 = 2 * REPORTED_INTERVALS;
 /// A gap of this many intervals is as long as those between weekly archives that retention has kept of daily ones.
 const THINNED_INTERVALS: i64 = 6;
 
+/// A message names at most this many days without a backup.
+const MAX_NAMED_DAYS: usize = 5;
+
 /// The time between two consecutive backups that are still known.
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy)]
 struct Gap {
     start: Timestamp,
     days: i64,
@@ -53,7 +56,8 @@ impl Gap {
 }
 
 /// How often a series is backed up.
-pub(super) struct Schedule {
+#[derive(Debug)]
+pub struct Schedule {
     /// The usual number of days between two backups or, if there is no usual number, the largest recent one.
     days: i64,
     is_regular: bool,
@@ -64,34 +68,53 @@ pub(super) struct Schedule {
 
 impl Schedule {
     /// Returns `None` if nothing shows that the backup is repeated. `backups` lists the oldest first.
-    pub(super) fn of(backups: &[&Backup]) -> Option<Self> {
-        let times: Vec<Timestamp> = backups.iter().filter_map(|backup| backup.start()).collect();
-        let gaps = gaps(backups);
+    pub fn of(mut backups: Vec<SeriesPosition<'_>>, now: Timestamp) -> Option<Self> {
+        backups.retain(|backup| backup.taken.is_none_or(|taken| taken.duration_since(now) <= CLOCK_TOLERANCE));
+        let times: Vec<Timestamp> = backups.iter().filter_map(|backup| backup.taken).collect();
+        let gaps = gaps(&backups);
 
         let recent: Vec<i64> = gaps.iter().take(RECENT_GAPS).map(|gap| gap.days_per_run()).collect();
         // Months differ in length, so gaps may differ by an eighth.
         let is_repeated = |days: &i64| recent.iter().filter(|other| (*other - days).abs() * 8 <= *days).count() > 1;
         let usual = recent.iter().copied().filter(is_repeated).min();
+        // If the last two gaps are much shorter, the repeated ones are only what retention has left.
+        let latest = recent.first_chunk().map(|[last, previous]| *last.max(previous));
+        let shorter = latest.filter(|latest| usual.is_some_and(|usual| latest * 3 <= usual));
 
         let separate_runs =
             1 + times.array_windows().filter(|[one, next]| next.duration_since(*one) >= SAME_RUN).count();
         let if_frequent = (separate_runs >= MIN_FREQUENT_RUNS).then_some(1);
-        let days = usual.or(recent.iter().copied().max()).or(if_frequent)?;
-        Some(Self { days, is_regular: usual.is_some(), gaps, times })
+        let days = shorter.or(usual).or(recent.iter().copied().max()).or(if_frequent)?;
+        Some(Self { days, is_regular: usual.is_some() && shorter.is_none(), gaps, times })
     }
 
     /// Returns the usual number of days between two backups, if there is one.
-    pub(super) fn interval_days(&self) -> Option<i64> {
+    pub fn interval_days(&self) -> Option<i64> {
         self.is_regular.then_some(self.days)
     }
 
     /// Returns the age beyond which the job has evidently stopped.
-    pub(super) fn max_age(&self) -> SignedDuration {
+    pub fn max_age(&self) -> SignedDuration {
         duration(2 * self.days + SPARE_DAYS)
     }
 
+    /// Whether the backups come from more than one day.
+    pub fn spans_days(&self) -> bool {
+        !self.gaps.is_empty()
+    }
+
+    /// Names the recent days on which a backup was due but is missing.
+    pub fn describe_missed(&self, now: Timestamp) -> Option<String> {
+        let missed = self.missed(now);
+        let day = |time: &Timestamp| time.strftime("%Y-%m-%d").to_string();
+        let days: Vec<String> = missed.iter().take(MAX_NAMED_DAYS).map(day).collect();
+        let more = missed.len().saturating_sub(MAX_NAMED_DAYS);
+        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        (!days.is_empty()).then(|| format!("no backup was made on {}{more}", days.join(", ")))
+    }
+
     /// Returns the recent times at which a backup was due but is missing, oldest first.
-    pub(super) fn missed(&self, now: Timestamp) -> Vec<Timestamp> {
+    fn missed(&self, now: Timestamp) -> Vec<Timestamp> {
         let Some(newest) = self.times.last().filter(|_| self.is_regular) else { return Vec::new() };
         let is_within = |time: &Timestamp, intervals: i64| now.duration_since(*time) <= duration(intervals * self.days);
 
@@ -107,7 +130,9 @@ impl Schedule {
             }
             missed.extend(self.due_after(gap.start).take(self.missed_in(*gap)));
         }
-        let overdue = self.due_after(*newest).take_while(|due| now.duration_since(*due) > GRACE);
+        // Months differ in length.
+        let grace = GRACE + duration(self.days / 8);
+        let overdue = self.due_after(*newest).take_while(|due| now.duration_since(*due) > grace);
         missed.extend(overdue);
 
         missed.retain(|time| is_within(time, SEARCHED_INTERVALS));
@@ -156,11 +181,11 @@ impl Schedule {
 }
 
 /// Returns the gaps between `backups`, newest first. Several short gaps that add up to half a day count as one day.
-fn gaps(backups: &[&Backup]) -> Vec<Gap> {
+fn gaps(backups: &[SeriesPosition<'_>]) -> Vec<Gap> {
     let mut gaps = Vec::new();
     let mut short_gaps = SignedDuration::ZERO;
     for [earlier, later] in backups.array_windows().rev() {
-        let (Some(start), Some(end)) = (earlier.start(), later.start()) else { continue };
+        let (Some(start), Some(end)) = (earlier.taken, later.taken) else { continue };
         let length = end.duration_since(start);
         if length >= HALF_A_DAY {
             let days = (length + HALF_A_DAY).as_hours() / HOURS_PER_DAY;
@@ -177,9 +202,9 @@ fn gaps(backups: &[&Backup]) -> Vec<Gap> {
     gaps
 }
 
-fn runs_between(earlier: &Backup, later: &Backup) -> Option<i64> {
-    let ((scope, first), (later_scope, last)) = (earlier.sequence.as_ref()?, later.sequence.as_ref()?);
-    let runs = i64::try_from(last.checked_sub(*first)?).ok()?;
+fn runs_between(earlier: &SeriesPosition<'_>, later: &SeriesPosition<'_>) -> Option<i64> {
+    let ((scope, first), (later_scope, last)) = (earlier.numbered?, later.numbered?);
+    let runs = i64::try_from(last.checked_sub(first)?).ok()?;
     (scope == later_scope && runs > 0).then_some(runs)
 }
 

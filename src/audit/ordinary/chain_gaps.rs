@@ -1,0 +1,85 @@
+//! Finds the places where a chain of incremental backups lacks an archive.
+//!
+//! There are two signs: unchanged files that the previous archive does not know, and a pause in the schedule. The first
+//! alone may be a new file that tar was told to exclude. The second alone may be a night on which the job did not run.
+
+use std::collections::BTreeMap;
+
+use jiff::SignedDuration;
+use jiff::civil::Weekday;
+use jiff::tz::TimeZone;
+use veritar_core::{base_name_str, counted};
+use veritar_history::document::ArchiveRecord;
+
+use super::backup::{Backup, Condition};
+
+/// This many intervals show which one is usual.
+const MIN_INTERVALS: usize = 2;
+
+/// Shorter intervals are those of manual runs or of a copy.
+const MIN_INTERVAL: SignedDuration = SignedDuration::from_mins(10);
+
+/// A job that runs more often than this may pause every night.
+const HALF_A_DAY: SignedDuration = SignedDuration::from_hours(12);
+
+/// The evidence that an archive is missing before an incremental backup.
+pub(super) struct ChainGap {
+    pub(super) is_certain: bool,
+    pub(super) message: String,
+}
+
+/// Returns the gaps by the position of the backup that follows each.
+pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<usize, ChainGap> {
+    let listing = |backup: &Backup| {
+        let record = records.get(backup.record?).filter(|_| backup.condition == Condition::Intact)?;
+        record.facts.as_ref()?.listing.as_deref()
+    };
+    let interval = |[earlier, later]: &[Backup; 2]| Some(later.start()?.duration_since(earlier.start()?));
+    let mut intervals: Vec<SignedDuration> =
+        backups.array_windows().filter(|[_, later]| later.is_incremental).filter_map(interval).collect();
+    intervals.sort_unstable();
+    let median = intervals.get(intervals.len().saturating_sub(1) / 2).copied();
+    let usual = median.filter(|usual| intervals.len() >= MIN_INTERVALS && *usual >= MIN_INTERVAL);
+    let has_exclusions =
+        backups.iter().filter(|backup| !backup.is_incremental).filter_map(listing).any(|full| full.unchanged > 0);
+
+    let mut gaps = BTreeMap::new();
+    for (pair @ [previous, backup], position) in
+        backups.array_windows().zip(1..).filter(|([_, later], _)| later.is_incremental)
+    {
+        let unknown = listing(backup).zip(listing(previous)).map_or(0, |(own, previous)| own.unknown_to(previous));
+        let is_late = usual.zip(interval(pair)).map(|(usual, own)| own > usual * 3 / 2);
+        let skips_number = skips_number(previous, backup);
+        let is_on_time = is_late == Some(false) && intervals.len() > MIN_INTERVALS && !skips_number;
+        let has_pause = is_late == Some(true) && usual >= Some(HALF_A_DAY) && !is_weekend_between(previous, backup);
+        // A differential backup needs only the full one.
+        let is_differential = base_name_str(&backup.path).contains("diff");
+
+        let evidence = if unknown > 0 && !(is_on_time && has_exclusions) {
+            format!("it leaves out at least {} that the earlier archives lack", counted(unknown, "unchanged file"))
+        } else if (has_pause || skips_number) && !is_differential {
+            "a run is missing there".to_owned()
+        } else {
+            continue;
+        };
+        let is_certain = unknown > 0 && !is_on_time && (!has_exclusions || has_pause || skips_number);
+        let verb = if is_certain { "needs" } else { "may need" };
+        let message =
+            format!("{} {verb} an archive that was made after {}: {evidence}", backup.name(), previous.name());
+        gaps.insert(position, ChainGap { is_certain, message });
+    }
+    gaps
+}
+
+fn skips_number(previous: &Backup, backup: &Backup) -> bool {
+    let numbers = previous.sequence.as_ref().zip(backup.sequence.as_ref());
+    numbers.is_some_and(|((scope, first), (later_scope, next))| scope == later_scope && next.saturating_sub(*first) > 1)
+}
+
+fn is_weekend_between(previous: &Backup, backup: &Backup) -> bool {
+    let weekday = |backup: &Backup| Some(TimeZone::UTC.to_datetime(backup.start()?).weekday());
+    matches!(
+        weekday(previous).zip(weekday(backup)),
+        Some((Weekday::Friday, Weekday::Monday) | (Weekday::Saturday, Weekday::Tuesday))
+    )
+}

@@ -1,0 +1,162 @@
+//! Sorts files into series.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::dating::{self, Sample};
+use super::fields::{FieldKind, SplitPath};
+use super::input::{BackupFile, Grouping, intended_path};
+use super::ordering::{DatedBackup, oldest_first};
+use super::reading::Stamp;
+use super::rhythm::{DAY, Rhythm, TOGETHER};
+use super::sources::{self, Candidate};
+use super::{naming, random_words};
+
+/// The successive backups of one source.
+#[derive(Debug, Clone)]
+pub struct BackupSeries {
+    /// The name in a receipt or in `--group`, or else the path of the files with `#` for what changes. It is unique.
+    pub key: String,
+    /// Whether a receipt or the user has named the series.
+    pub is_declared: bool,
+    /// The backups, oldest first.
+    pub backups: Vec<DatedBackup>,
+    /// Whether the times rest on files that are too close in time to be those of separate runs.
+    pub has_times_of_copy: bool,
+}
+
+/// What the files of a series must have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Family<'a> {
+    Declared(&'a str),
+    Words(String),
+}
+
+/// Returns a text that is equal for two paths if they have the same words, and so may belong to one series.
+pub fn words_of(path: &str) -> String {
+    SplitPath::of(intended_path(path)).words
+}
+
+impl Grouping {
+    /// Sorts `files` into series, which are returned in the order of their keys. Each file is in exactly one.
+    pub fn series(&self, files: &[BackupFile<'_>], now: Timestamp) -> Vec<BackupSeries> {
+        let paths: Vec<&str> = files.iter().map(|file| intended_path(file.path)).collect();
+        let random_words = random_words::find(&paths);
+        let split = |index: usize, path| SplitPath::with_id(path, random_words.get(&index).copied());
+        let mut families = BTreeMap::<Family<'_>, Vec<usize>>::new();
+        for (index, path) in paths.iter().copied().enumerate() {
+            let rule = self.rules.iter().find(|rule| rule.matches(path));
+            let family =
+                rule.map_or_else(|| Family::Words(split(index, path).words), |rule| Family::Declared(&rule.name));
+            families.entry(family).or_default().push(index);
+        }
+
+        let in_receipt = |candidate: &Candidate<'_>| Some(&*files.get(candidate.index)?.receipt?.series);
+        let mut declared = BTreeMap::<&str, Vec<Candidate<'_>>>::new();
+        let mut all = Vec::new();
+        let mut exact_keys = Vec::new();
+        for (family, indexes) in families {
+            let named = indexes.into_iter().filter_map(|index| {
+                Some(NamedFile { index, file: files.get(index)?, split: split(index, paths.get(index)?) })
+            });
+            let candidates = candidates(named.collect(), now);
+            let (name, sources) = match family {
+                Family::Declared(name) => (Some(name), vec![candidates]),
+                Family::Words(_) => (None, sources::divide(candidates)),
+            };
+            for source in sources {
+                // A backup without a receipt joins those that are named like it, unless they disagree.
+                let receipts: BTreeSet<&str> = source.iter().filter_map(in_receipt).collect();
+                let common_name = receipts.first().copied().filter(|_| receipts.len() == 1).or(name);
+                let mut unnamed = Vec::new();
+                for candidate in source {
+                    match in_receipt(&candidate).or(common_name) {
+                        Some(name) => declared.entry(name).or_default().push(candidate),
+                        None => unnamed.push(candidate),
+                    }
+                }
+                if let Some(keys) = naming::keys(&unnamed, &paths) {
+                    all.push(self.dated(keys.usual, unnamed, files, now));
+                    exact_keys.push(keys.exact);
+                }
+            }
+        }
+        for (name, candidates) in declared {
+            all.push(BackupSeries { is_declared: true, ..self.dated(name.to_owned(), candidates, files, now) });
+        }
+        naming::make_unique(all.iter_mut().map(|series| &mut series.key).collect(), exact_keys);
+        all.sort_by(|first, second| first.key.cmp(&second.key));
+        all
+    }
+
+    fn dated(
+        &self,
+        key: String,
+        candidates: Vec<Candidate<'_>>,
+        files: &[BackupFile<'_>],
+        now: Timestamp,
+    ) -> BackupSeries {
+        let mut members: Vec<_> = candidates
+            .into_iter()
+            .filter_map(|candidate| files.get(candidate.index).map(|file| (candidate, file)))
+            .collect();
+        let (backups, has_times_of_copy) = oldest_first(&mut members, &self.zone, now);
+        BackupSeries { key, is_declared: false, backups, has_times_of_copy }
+    }
+}
+
+struct NamedFile<'a> {
+    index: usize,
+    file: &'a BackupFile<'a>,
+    split: SplitPath<'a>,
+}
+
+/// Reads the dates in names that have the same words.
+fn candidates(files: Vec<NamedFile<'_>>, now: Timestamp) -> Vec<Candidate<'_>> {
+    let file_times: Rhythm = files.iter().filter_map(|named| Some(named.file.modified?.as_second())).collect();
+    let may_be_copies = file_times.span() < TOGETHER;
+    let mut by_form = BTreeMap::<Vec<(u16, bool)>, Vec<NamedFile<'_>>>::new();
+    for named in files {
+        let form = named.split.fields.iter().map(|field| (field.words_before, field.kind <= FieldKind::Id)).collect();
+        by_form.entry(form).or_default().push(named);
+    }
+
+    let mut candidates = Vec::new();
+    for files in by_form.into_values() {
+        let stamps = dating::stamps(&files.iter().map(|named| named.sample(now)).collect::<Vec<_>>());
+        candidates
+            .extend(files.into_iter().zip(stamps).map(|(named, stamp)| named.candidate(stamp, may_be_copies, now)));
+    }
+    candidates
+}
+
+impl<'a> NamedFile<'a> {
+    fn sample(&self, now: Timestamp) -> Sample<'_> {
+        Sample {
+            fields: &self.split.fields,
+            modified: self.file.modified.map(Timestamp::as_second),
+            newest_member: self.file.newest_member.map(Timestamp::as_second),
+            latest: self.file.modified.unwrap_or(now).as_second(),
+        }
+    }
+
+    fn candidate(self, stamp: Option<Stamp>, may_be_copies: bool, now: Timestamp) -> Candidate<'a> {
+        let Sample { modified, newest_member, latest, .. } = self.sample(now);
+        let stated = self.file.stated().map(Timestamp::as_second);
+        let written = stated.or(if may_be_copies { newest_member } else { modified.or(newest_member) });
+        let moment = match &stamp {
+            Some(stamp) if stamp.seconds < DAY => stamp.start,
+            Some(stamp) => written.filter(|time| stamp.allows(*time)).unwrap_or(stamp.start),
+            None => written.unwrap_or(latest),
+        };
+        Candidate {
+            index: self.index,
+            moment,
+            is_dated_by_member: may_be_copies && stamp.is_none() && stated.is_none(),
+            names_source: self.split.names_source,
+            slots: sources::slots(intended_path(self.file.path), &self.split.fields, stamp.as_ref()),
+            stamp,
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Defines what is known about the files before they are sorted into series.
+
+use std::str::FromStr;
+
+use globset::{GlobBuilder, GlobMatcher};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use crate::document::{ArchiveRecord, Overall, ReceiptSummary};
+
+/// The suffixes that programs give a file until they have finished writing it.
+const TEMPORARY_SUFFIXES: [&str; 5] = [".tmp", ".temp", ".part", ".partial", ".inprogress"];
+
+/// A file that may belong to a series. Only the path is required.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct BackupFile<'a> {
+    /// The path or URL.
+    pub path: &'a str,
+    /// When the file was last modified.
+    pub modified: Option<Timestamp>,
+    /// The receipt next to the file.
+    pub receipt: Option<&'a ReceiptSummary>,
+    /// The time that the content states.
+    pub made: Option<Timestamp>,
+    /// The time of the newest member, if the archive was read to its end.
+    pub newest_member: Option<Timestamp>,
+}
+
+impl BackupFile<'_> {
+    pub(super) fn stated(&self) -> Option<Timestamp> {
+        self.made.or(self.receipt.map(|receipt| receipt.created))
+    }
+}
+
+impl<'a> From<&'a ArchiveRecord> for BackupFile<'a> {
+    fn from(record: &'a ArchiveRecord) -> Self {
+        Self {
+            path: &record.source,
+            modified: record.modified,
+            receipt: record.receipt.as_ref(),
+            made: record.made,
+            // A damaged archive may have lost its newest member. A directory has no other time.
+            newest_member: record
+                .newest_member
+                .filter(|_| record.verdict != Overall::Fail || record.modified.is_none()),
+        }
+    }
+}
+
+/// The settings with which files are grouped and dated.
+#[derive(Debug, Clone)]
+pub struct Grouping {
+    /// The series that the user has defined. The first rule that matches a file applies.
+    pub rules: Vec<GroupRule>,
+    /// The zone of the times in names, unless the files show another one.
+    pub zone: TimeZone,
+}
+
+impl Default for Grouping {
+    fn default() -> Self {
+        Self { rules: Vec::new(), zone: TimeZone::UTC }
+    }
+}
+
+/// A value of `--group`: the name of a series, and a pattern for the ends of its paths.
+#[derive(Debug, Clone)]
+pub struct GroupRule {
+    pub(super) name: String,
+    pattern: GlobMatcher,
+}
+
+impl GroupRule {
+    /// Returns the name of the series.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Whether the file at `path` belongs to the series.
+    pub fn matches(&self, path: &str) -> bool {
+        self.pattern.is_match(intended_path(path))
+    }
+}
+
+impl FromStr for GroupRule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parts = text.split_once('=').filter(|(name, glob)| !name.is_empty() && !glob.is_empty());
+        let (name, glob) = parts.ok_or("expected NAME=GLOB, such as shop=shop-*.tar.gz")?;
+        let anywhere = format!("**/{}", glob.trim_start_matches("./").trim_start_matches('/'));
+        let glob =
+            GlobBuilder::new(&anywhere).literal_separator(true).build().map_err(|error| error.kind().to_string())?;
+        Ok(Self { name: name.to_owned(), pattern: glob.compile_matcher() })
+    }
+}
+
+/// Returns the path that a file has, or would have if its job had succeeded.
+pub fn intended_path(path: &str) -> &str {
+    name_before_rejection(path).or(final_path(path)).unwrap_or(path)
+}
+
+/// Returns the path that a temporary file gets once it is complete, or `None` if the file is not temporary.
+pub fn final_path(path: &str) -> Option<&str> {
+    TEMPORARY_SUFFIXES.iter().find_map(|suffix| path.strip_suffix(suffix))
+}
+
+/// Returns `NAME` for the name or path of a rejected archive, and `None` for any other file.
+pub fn name_before_rejection(name: &str) -> Option<&str> {
+    match name.rsplit_once('.') {
+        Some((stem, number)) if number.parse::<u32>().is_ok() => stem.strip_suffix(".failed"),
+        _ => name.strip_suffix(".failed"),
+    }
+}
