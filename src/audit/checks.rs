@@ -330,7 +330,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// Checks that the archive of a part has a plausible time, and is as recent as `--max-age` or its schedule requires.
+    /// Checks that the archive of a part has a plausible time, and meets `--max-age` or its schedule.
     fn check_age(&mut self, part: &Part, schedule: Option<&Schedule>) {
         let Some(record) = self.record(part) else { return };
         let Some(taken) = record.taken() else {

@@ -35,7 +35,8 @@
 //! use veritar_verify::{VerifyOptions, verify_with_facts};
 //! # std::env::set_current_dir("../..")?;
 //!
-//! let outcome = verify_with_facts("corpus/good/ucp-mke-3.4.5.tar", &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let path = "corpus/good/ucp-mke-3.4.5.tar";
+//! let outcome = verify_with_facts(path, &VerifyOptions::default(), &mut KnownSecrets::default())?;
 //! let record = archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None);
 //!
 //! let mut options = AuditOptions::at(jiff::Timestamp::now());

@@ -229,6 +229,12 @@ pub(crate) fn schedule(
         let numbered = record.receipt.as_ref().map(|receipt| (&*receipt.series, receipt.sequence));
         Some(SeriesPosition { numbered, taken: *taken })
     };
+    let mut passed = times
+        .keys()
+        .filter_map(|index| records.get(*index))
+        .filter(|record| record.verdict == Overall::Pass && record.part() == Some(kind));
+    // One backup and its failed attempts are no schedule.
+    passed.nth(1)?;
     let mut positions: Vec<SeriesPosition<'_>> = times.iter().filter_map(position).collect();
     positions.sort_by_key(|position| position.taken);
     Schedule::of(positions, now).filter(Schedule::spans_days)

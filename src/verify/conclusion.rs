@@ -95,6 +95,9 @@ impl ReadArchive {
             split.explain(&mut ungraded);
         }
         let losses = verified.facts.loss_signs(&ungraded, &evaluation, format, options);
+        let is_harmless =
+            |id: &&str| code::find(id).and_then(|code| options.severities.get(code)) == Some(Severity::Info);
+        let harmless = losses.codes().filter(is_harmless).map(str::to_owned).collect();
         let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
         // List the settings that made the checks weaker.
@@ -155,7 +158,7 @@ impl ReadArchive {
         }
         #[cfg(not(feature = "parity"))]
         drop((self.location, self.records, self.directories));
-        Verification { outcome, contents, facts: Facts { losses, ..structure } }
+        Verification { outcome, contents, facts: Facts { losses, harmless, ..structure } }
     }
 
     /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.

@@ -148,7 +148,7 @@ pub(crate) struct GroupArgs {
     /// Use this option if veritar does not recognise which files one job has written. GLOB matches the end of a path,
     /// as in `shop=shop-*.tar.gz` or `web=web/*/files.tar`. The first match applies. An archive with a receipt stays in
     /// the series of that receipt.
-    #[arg(long, value_name = "NAME=GLOB", env = "VERITAR_GROUP", hide_env = true, hide_short_help = true)]
+    #[arg(long, value_name = "NAME=GLOB", env = "VERITAR_GROUP", hide_short_help = true)]
     group: Vec<GroupRule>,
 }
 

@@ -7,12 +7,13 @@ mod signs;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 pub use listing::{Listing, ListingReader};
 pub(crate) use signs::{LossSign, is_about_emptiness};
 pub use signs::{LossSigns, suggests_data_loss};
 
-/// What veritar needs to compare the archive with other backups. Lowering a severity changes none of it.
+/// What veritar needs to compare the archive with other backups. Lowering a severity changes only `harmless`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Facts {
@@ -24,6 +25,9 @@ pub struct Facts {
     /// The signs that data is missing or damaged.
     #[serde(skip_serializing_if = "LossSigns::is_empty")]
     pub losses: LossSigns,
+    /// The codes of the signs that the user has declared harmless, by lowering them to `info`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub harmless: BTreeSet<String>,
 }
 
 /// The role of an archive in a chain of backups.

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{MAX_FAULTS_PER_CODE, to_u64};
 
@@ -80,6 +81,16 @@ impl LossSigns {
         if !is_list_full {
             self.signs.push(LossSign { code: code.id.to_owned(), member, files: if is_unusual { files } else { 0 } });
         }
+    }
+
+    /// Returns the signs as if those with the `harmless` codes were usual.
+    pub(crate) fn without(&self, harmless: &BTreeSet<String>) -> Self {
+        let mut rest = self.clone();
+        let is_harmless =
+            |sign: &&mut LossSign| harmless.contains(&sign.code) && sign.code != code::CONTENT_EMPTY_ARCHIVE.id;
+        rest.signs.iter_mut().filter(is_harmless).for_each(|sign| sign.files = 0);
+        rest.may_be_incomplete = rest.may_be_incomplete && (harmless.is_empty() || rest.codes().next().is_some());
+        rest
     }
 
     /// Returns the code of each sign that affects files.

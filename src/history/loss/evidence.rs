@@ -83,7 +83,8 @@ impl Receipt {
     /// Like [`Self::loss_evidence`], for this full backup together with the incremental backups that follow it. A dump
     /// counts as having data if any archive of the chain has it with data, because a restore can stop at that archive.
     pub fn loss_evidence_with(&self, increments: &[&Self]) -> LossEvidence {
-        let mut signs = self.archive_facts().losses.clone();
+        let facts = self.archive_facts();
+        let mut signs = facts.losses.without(&facts.harmless);
         let mut databases = self.archive_report().map(|full| full.databases.clone()).unwrap_or_default();
         let reports = || increments.iter().filter_map(|increment| increment.archive_report());
         for increment in reports() {

@@ -22,7 +22,7 @@ fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> 
     verify_inside(archive, &members, &options(threads), &mut secrets())
         .unwrap()
         .into_iter()
-        .map(|verified| verified.outcome)
+        .map(veritar_verify::Verification::into_outcome)
         .collect()
 }
 

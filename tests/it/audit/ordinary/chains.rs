@@ -49,7 +49,9 @@ fn severities_change_no_fact() {
     let strict = facts("");
     assert!(strict[0]["losses"]["signs"].as_array().unwrap().iter().any(|sign| sign["files"] == 3), "{}", strict[0]);
     assert_eq!([&strict[1]["link"], &strict[5]["link"]], ["incremental", "full"]);
-    assert_eq!(facts("--severity={tar/incremental,content/no-backup}=info"), strict);
+    let mut lenient = facts("--severity={tar/incremental,content/no-backup}=info");
+    lenient[0].as_object_mut().unwrap().remove("harmless");
+    assert_eq!(lenient, strict);
 }
 
 #[test]

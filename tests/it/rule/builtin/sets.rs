@@ -765,6 +765,7 @@ const CASES: &[Case] = &[
         without(members, "database/");
         add(members, "data/harbor-db-backup.sql", b"");
     }),
+    case(&["msr-4"], "compressed-dump", "rule/size", |members| add(members, "data/harbor-db-backup.sql.gz", b"")),
     case(&["msr-4"], "database-dump", "rule/missing", |members| *members = successors::running_msr_4()),
     case(&["msr-4"], "images", "rule/missing", |members| without(members, "blobs")),
     case(&["msr-4"], "links", "rule/size", |members| put(members, "current/link", b"")),
