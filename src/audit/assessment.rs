@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, escaped_short};
-use veritar_history::Grouping;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
+use veritar_history::{Census, Grouping, ItemChoices};
 use veritar_verify::SeverityOverrides;
 
 use crate::checks::check_cluster;
@@ -127,6 +127,8 @@ pub struct AuditOptions {
     pub series: SeriesOptions,
     /// The settings with which archives are sorted into series and dated.
     pub grouping: Grouping,
+    /// The user's decisions about items that earlier backups had.
+    pub items: ItemChoices,
 }
 
 impl AuditOptions {
@@ -151,6 +153,7 @@ impl AuditOptions {
             ignored: Vec::new(),
             series: SeriesOptions::default(),
             grouping: Grouping::default(),
+            items: ItemChoices::default(),
         }
     }
 
@@ -235,8 +238,10 @@ impl Audit {
 
     /// Whether there is a warning that someone should see even if the audit is ready.
     pub fn needs_attention(&self) -> bool {
-        let is_missed = |finding: &Finding| finding.code == &code::AUDIT_MISSED && finding.severity > Severity::Info;
-        self.series.needs_attention() || self.sets.iter().flat_map(|set| &set.findings).any(is_missed)
+        let is_alarming = |finding: &Finding| {
+            (finding.code == &code::AUDIT_MISSED || finding.code.area() == "loss") && finding.severity > Severity::Info
+        };
+        self.series.needs_attention() || self.sets.iter().flat_map(|set| &set.findings).any(is_alarming)
     }
 
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer
@@ -432,9 +437,18 @@ impl PartStatus {
 
 /// Audits the clusters and the other series of backups that `records` describe.
 pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
+    audit_with(records, options, &|index| records.get(index)?.facts.as_ref()?.census.as_deref().cloned())
+}
+
+/// Like [`audit`], for summaries of records. `censuses` returns the census for the index of a record.
+pub fn audit_with(
+    records: &[ArchiveRecord],
+    options: &AuditOptions,
+    censuses: &dyn Fn(usize) -> Option<Census>,
+) -> Audit {
     let all_series = AllSeries::new(records, options);
     let (mut clusters, mut unassigned) = crate::clusters::clusters(records, options, all_series.not_clusters());
-    let series = all_series.audit(!clusters.is_empty());
+    let series = all_series.audit(!clusters.is_empty(), censuses);
 
     if !options.clusters.is_empty() {
         clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));
@@ -445,7 +459,8 @@ pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
     let ignored = left_out.iter().filter_map(|cluster| cluster.id.clone()).collect();
     let ended = left_out.into_iter().filter(|cluster| !is_ignored(cluster)).filter_map(|cluster| cluster.id).collect();
 
-    let sets: Vec<BackupSet> = clusters.iter().map(|cluster| check_cluster(records, cluster, options)).collect();
+    let sets: Vec<BackupSet> =
+        clusters.iter().map(|cluster| check_cluster(records, cluster, options, censuses)).collect();
     let verdicts = sets.iter().map(|set| set.verdict).chain(series.counted().iter().map(|series| series.verdict));
     let mut verdict = verdicts.max().unwrap_or(Readiness::Undecided);
     // No other series can stand in for a cluster that the user has asked for.

@@ -16,6 +16,7 @@ use veritar_history::{BackupTime, CLOCK_TOLERANCE, Schedule, TimeSource};
 use crate::assessment::{AuditOptions, BackupSet, Part, PartKind, PartStatus, Readiness};
 use crate::clusters::Cluster;
 use crate::history::History;
+use crate::losses::Censuses;
 use crate::record::AuditedArchive as _;
 use crate::selection::{self, Candidates};
 use crate::{images, registries, restore};
@@ -33,7 +34,12 @@ const MISMATCH_CODES: [&Code; 4] = [
 pub(crate) const MAX_REPEATED: usize = 5;
 
 /// Selects the newest backup set of a cluster, checks it, and determines what to restore.
-pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditOptions) -> BackupSet {
+pub(crate) fn check_cluster(
+    records: &[ArchiveRecord],
+    cluster: &Cluster,
+    options: &AuditOptions,
+    censuses: Censuses<'_>,
+) -> BackupSet {
     let candidates = Candidates::new(records, &cluster.archives, options);
     let kinds = expected_parts(records, cluster, options);
     let parts = candidates.newest_set(&kinds);
@@ -54,6 +60,7 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
         if let Some(message) = history.shrinkage(part) {
             checks.add(&code::AUDIT_SHRUNK, message);
         }
+        checks.findings.extend(history.losses(part, censuses, &options.items));
         checks.check_rehearsal(part, &rehearsed);
     }
     checks.check_same_cluster();
@@ -63,8 +70,9 @@ pub(crate) fn check_cluster(records: &[ArchiveRecord], cluster: &Cluster, option
 
     // The user's overrides apply only to the audit's own findings. Those that were copied from an archive keep the
     // severity that its verification gave them.
-    let override_severity =
-        |finding: Finding| if finding.code.area() == "audit" { options.severities.apply(finding) } else { finding };
+    let override_severity = |finding: Finding| {
+        if ["audit", "loss"].contains(&finding.code.area()) { options.severities.apply(finding) } else { finding }
+    };
     let findings: Vec<Finding> = checks.findings.into_iter().map(override_severity).collect();
     let verdict = Readiness::of(&findings, options.fail_on_warning);
     let RestoreChoice { earlier, to_restore } = choose_restore(&parts, &findings, &candidates, &kinds, records);

@@ -1,4 +1,4 @@
-//! Compares a backup with earlier backups of the same part, to notice when it has suddenly shrunk.
+//! Compares a backup with earlier backups of the same part, to notice when it has shrunk or lost an item.
 //!
 //! A *part* is a component of a cluster that is backed up separately, such as Swarm.
 //! A *record* is the JSON report on a verified archive.
@@ -6,21 +6,23 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use veritar_core::human_bytes;
-use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_core::{Finding, escaped_short, human_bytes};
+use veritar_history::ItemChoices;
+use veritar_history::document::{ArchiveRecord, Overall, is_much_smaller, usual_size};
 
 use crate::assessment::{Part, PartKind};
+use crate::losses::{self, Censuses};
 use crate::record::AuditedArchive as _;
 
 /// The maximum number of earlier archives to compare with.
 const MAX_COMPARED: usize = 9;
-/// A backup is reported as shrunk if a measure falls below this percentage of its earlier median.
-const SHRUNK_PERCENT: u64 = 50;
 
 /// The passing archives of one cluster, including deleted ones, oldest first.
 pub(crate) struct History<'a> {
     records: &'a [ArchiveRecord],
     passed: Vec<&'a ArchiveRecord>,
+    /// The record index of each of `passed`.
+    indexes: Vec<usize>,
 }
 
 /// A quantity that should not shrink much from one backup to the next.
@@ -49,11 +51,9 @@ const COUNTS: [Measure; 2] = [
 impl Measure {
     /// Describes the drop if the value of `record` is far below the median of the `earlier` archives.
     fn shrinkage(&self, record: &ArchiveRecord, earlier: &[&ArchiveRecord]) -> Option<String> {
-        let mut values: Vec<u64> = earlier.iter().filter_map(|record| (self.read)(record)).collect();
-        values.sort_unstable();
-        let current = (self.read)(record)?;
-        let median = *values.get(values.len() / 2)?;
-        if current.saturating_mul(100) >= median.saturating_mul(SHRUNK_PERCENT) {
+        let values: Vec<u64> = earlier.iter().filter_map(|record| (self.read)(record)).collect();
+        let (current, median) = ((self.read)(record)?, usual_size(&values)?);
+        if !is_much_smaller(current, median) {
             return None;
         }
         Some(format!("{} {}, usually {}", self.name, (self.format)(current), (self.format)(median)))
@@ -69,8 +69,33 @@ impl<'a> History<'a> {
     ) -> Self {
         let mut archives = archives.to_vec();
         archives.sort_by_key(|index| times.get(index));
-        let passed = archives.into_iter().filter_map(|index| records.get(index));
-        Self { records, passed: passed.filter(|record| record.verdict == Overall::Pass).collect() }
+        let archives = archives.into_iter().filter_map(|index| Some((index, records.get(index)?)));
+        let (indexes, passed) = archives.filter(|(_, record)| record.verdict == Overall::Pass).unzip();
+        Self { records, passed, indexes }
+    }
+
+    /// Reports what the archive of `part` lacks. Only one node and one version are compared, because the products
+    /// change their layouts.
+    pub(crate) fn losses(&self, part: &Part, censuses: Censuses<'_>, choices: &ItemChoices) -> Vec<Finding> {
+        let Some(position) = self.indexes.iter().position(|index| Some(*index) == part.archive) else {
+            return Vec::new();
+        };
+        let Some(record) = self.passed.get(position) else { return Vec::new() };
+        let origin = |record: &'a ArchiveRecord| {
+            (record.part(), record.captured("node"), record.version(), record.rules.first().map(|rules| &rules.id))
+        };
+        let comparable = self
+            .indexes
+            .iter()
+            .zip(&self.passed)
+            .take(position + 1)
+            .filter(|(_, other)| origin(other) == origin(record));
+        let backups: Vec<_> = comparable.map(|(index, other)| (*index, other.taken())).collect();
+        losses::findings(
+            &losses::find(&backups, self.records, censuses, choices),
+            &escaped_short(record.file_name().as_bytes()),
+            self.records,
+        )
     }
 
     /// Returns the newest passing archive of a part, even if it has been deleted.

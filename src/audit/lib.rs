@@ -64,6 +64,7 @@ mod error;
 mod freshness;
 mod history;
 mod images;
+mod losses;
 mod names;
 mod ordinary;
 mod packed;
@@ -77,7 +78,7 @@ mod restore;
 mod results;
 mod selection;
 
-pub use assessment::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit};
+pub use assessment::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit, audit_with};
 pub use error::AuditError;
 pub use freshness::Freshness;
 pub use ordinary::{Series, SeriesAudit, SeriesOptions, SkippedFile};

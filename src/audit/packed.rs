@@ -13,8 +13,11 @@ use std::io;
 use std::ops::Range;
 
 use lz4_flex::block::{compress_prepend_size_with_dict, decompress_size_prepended_with_dict};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use veritar_core::code::Severity;
 use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
+use veritar_history::{Census, Facts};
 
 use crate::assessment::Audit;
 use crate::checks::MAX_REPEATED;
@@ -74,7 +77,7 @@ impl PackedRecords {
     /// # Errors
     /// Fails if the record was packed by another collection.
     pub fn push(&mut self, mut packed: PackedRecord) -> io::Result<ArchiveRecord> {
-        let record = self.unpack(&packed)?;
+        let record: ArchiveRecord = self.unpack(&packed)?;
         let blobs = packed.blobs.take().map(|blobs| *blobs).or(record.blobs);
         self.listed.push(packed);
         Ok(ArchiveRecord { blobs, ..record })
@@ -92,6 +95,7 @@ impl PackedRecords {
             receipt: summary.receipt.clone(),
             opened_with: summary.opened_with.clone(),
             time_in_path: summary.time_in_path,
+            is_deleted: summary.is_deleted,
             ..self.unpack(self.listed.get(index).ok_or(io::ErrorKind::NotFound)?)?
         })
     }
@@ -115,7 +119,17 @@ impl PackedRecords {
         Ok(())
     }
 
-    fn unpack(&self, packed: &PackedRecord) -> io::Result<ArchiveRecord> {
+    /// Returns the census in the record at `index`.
+    pub fn census(&self, index: usize) -> Option<Census> {
+        #[derive(Deserialize)]
+        struct OnlyFacts {
+            facts: Facts,
+        }
+        let OnlyFacts { facts } = self.unpack(self.listed.get(index)?).ok()?;
+        facts.census.map(|census| *census)
+    }
+
+    fn unpack<T: DeserializeOwned>(&self, packed: &PackedRecord) -> io::Result<T> {
         let bytes = self.bytes.get(packed.bytes.clone()).unwrap_or_default();
         let json = decompress_size_prepended_with_dict(bytes, self.dictionary(packed.dictionary));
         Ok(serde_json::from_slice(&json.map_err(io::Error::other)?)?)
@@ -152,7 +166,8 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
 
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
-pub fn summarize(record: ArchiveRecord) -> ArchiveRecord {
+pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
+    record.facts.iter_mut().for_each(|facts| facts.census = None);
     let facts = Some(record.facts().into_owned());
     let mut findings = essential_findings(record.findings);
     findings.shrink_to_fit();

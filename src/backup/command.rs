@@ -304,6 +304,7 @@ mod tests {
             plan_entry: None,
             encoding: ArchiveEncoding::default(),
             verify: VerifyOptions::default(),
+            items: Default::default(),
             can_decrypt: true,
             read_back: false,
             object_lock: None,

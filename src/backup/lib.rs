@@ -51,6 +51,7 @@
 //!     plan_entry: None,
 //!     encoding: Default::default(),
 //!     verify: VerifyOptions::default(),
+//!     items: Default::default(),
 //!     can_decrypt: true,
 //!     read_back: false,
 //!     object_lock: None,

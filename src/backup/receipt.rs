@@ -122,6 +122,7 @@ impl RecordRun for Receipt {
         self.verdict = verdict.map_or(Overall::Error, Overall::from);
         self.report = outcome.cloned().map(|mut outcome| {
             // A receipt is not encrypted.
+            outcome.facts.census = None;
             outcome.facts.listing.iter_mut().for_each(|listing| listing.forget_names());
             report_document(&[ArchiveReport::Outcome(Box::new(outcome))])
         });

@@ -1607,7 +1607,7 @@ codes! {
     AUDIT_UNGROUPED = "audit/ungrouped", Warning, Fail,
         "similar files were not recognised as one series",
         "If one job writes these files, veritar would not notice that it has stopped or that its backups have shrunk.",
-        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, use `--severity audit/ungrouped=info`.";
+        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, use `--max-age` and `--severity audit/ungrouped=info`.";
     AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Warning, Fail,
         "the data compresses much less than in earlier backups",
         "Encrypted files cannot be compressed, so ransomware may have encrypted the files before this backup. Newly added videos, photos or archives have the same effect.",
@@ -1642,6 +1642,19 @@ codes! {
         "some members have no file of their own in the target directory",
         "As with tar, a later member replaces an earlier one with the same path, and `--strip-components` drops members whose paths are too short. Sockets cannot be restored at all.",
         "Run `veritar list ARCHIVE` to check whether you need these members.";
+
+    LOSS_DATABASE = "loss/database", Warning, Fail,
+        "a database of the earlier backups is missing or empty",
+        "The archive is intact, but the database cannot be restored from it. In an audit, this is an error.",
+        "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
+    LOSS_TABLE = "loss/table", Warning, Fail,
+        "a table of the earlier backups is missing or almost empty",
+        "The rows may have been deleted by accident, or the dump may now leave them out. A migration has the same effect.",
+        "Keep the last archive that has it, and check the database. If the change is intended, use `--accept-loss NAME`.";
+    LOSS_DIRECTORY = "loss/directory", Warning, Fail,
+        "a directory or inner archive of the earlier backups is missing or almost empty",
+        "Typical causes are a volume that was not mounted, a new exclusion, or a directory that became a symbolic link.",
+        "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
 
     // --- rehearsed restores ---
     REHEARSE_NOT_POSSIBLE = "rehearse/not-possible", Error, Inconclusive,

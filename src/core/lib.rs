@@ -36,6 +36,7 @@ pub mod code;
 mod condition;
 mod entry;
 mod finding;
+mod tables;
 mod hash_index;
 mod header_fields;
 mod integer;
@@ -59,6 +60,7 @@ pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider, before_secret};
+pub use tables::{TableSize, TableSizes};
 pub use text::{
     Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed, composed_text, counted,
     counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path, escaped_short, from_hex, hex,

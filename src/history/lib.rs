@@ -9,6 +9,8 @@
 //! - A *receipt* ([`document::Receipt`]) is the JSON file that `veritar backup` writes next to each archive. It
 //!   describes the run, and contains the record.
 //! - The [`Facts`] of a record say what was found, whatever the wording and the severities of its findings.
+//! - A [`Census`] has the totals of the main directories, databases and tables of one backup. A [`Baseline`] is what
+//!   the earlier censuses lead veritar to expect.
 //! - A *series* consists of the successive backups of one source, such as the nightly dumps of one database.
 //!
 //! # Example
@@ -25,7 +27,10 @@
 //! ```
 
 mod backup_time;
+mod baseline;
 mod calendar;
+mod census;
+mod fields;
 pub mod document;
 mod facts;
 mod loss;
@@ -34,11 +39,14 @@ mod series;
 mod text_or_bytes;
 
 pub use backup_time::{BackupTime, TimeSource};
+pub use baseline::{Baseline, ItemChoices, Loss, Sighting};
+pub use census::{Census, CensusTaker, DatabaseSize, Item, ItemKind};
 pub use facts::{ChainLink, Facts, Listing, ListingReader, LossSigns, suggests_data_loss};
+pub use fields::Level;
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
 pub use series::{
-    BackupFile, BackupSeries, DatedBackup, GroupRule, Grouping, Level, Schedule, Strays, date_in, directory_words,
-    final_path, had_series_name, identifying_words, intended_path, name_before_rejection, short_name, split_suffix,
-    strays, words_of,
+    BackupFile, BackupSeries, DatedBackup, GroupRule, Grouping, Schedule, Strays, date_in, directory_words, final_path,
+    had_series_name, identifying_words, intended_path, name_before_rejection, short_name, split_suffix, strays,
+    words_of,
 };

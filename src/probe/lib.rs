@@ -92,6 +92,7 @@ pub use evidence::{ComparedFault, Evidence, MemberEvidence};
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use pki::{Certificate, check_directories, check_issued};
 pub use postgres::DumpVersions;
+pub use postgres::has_rows;
 pub use raft::{
     SwarmKeyFile, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey, check_nodes,
     unlock_key_file,

@@ -71,7 +71,7 @@ impl ReadArchive {
 
         // Finish the rules. Only now is it known which rule sets apply.
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
-        let structure = verified.facts.take_structure();
+        let structure = verified.facts.take_structure(facts.is_complete && verified.evaluator.is_some());
         if structure.link == ChainLink::Incremental
             && let Some(evaluator) = &mut verified.evaluator
         {

@@ -7,6 +7,8 @@ use veritar_envelope::Format;
 use veritar_history::{ChainLink, Facts, ListingReader, LossSigns};
 use veritar_rule::Evaluation;
 
+use crate::census::MemberCensus;
+use crate::content::MemberResult;
 use crate::verification::VerifyOptions;
 
 /// The absent files are counted for at most this many inner archives.
@@ -14,6 +16,8 @@ const MAX_INNER_ARCHIVES: usize = 1000;
 
 #[derive(Default)]
 pub(crate) struct FactCollector {
+    pub(crate) census: MemberCensus,
+    has_encrypted_content: bool,
     listing: Option<Box<ListingReader>>,
     /// For each checksum list or inner archive, the number of absent files that have no finding of their own.
     further_absent_files: BTreeMap<Vec<u8>, u64>,
@@ -21,12 +25,31 @@ pub(crate) struct FactCollector {
 }
 
 impl FactCollector {
+    pub(crate) fn new(is_single_file: bool) -> Self {
+        Self { census: MemberCensus::new(is_single_file), ..Self::default() }
+    }
+
+    /// Adds what the content check has found in the member at `path`.
+    pub(crate) fn add_checked(&mut self, path: &[u8], result: &MemberResult) {
+        if result.counts.checked == 0 && result.counts.not_checked > 0 {
+            self.census.add_unread(path);
+        } else if let Some(inner) = &result.facts {
+            self.has_encrypted_content |= result.is_encrypted;
+            self.census.add_inner(path, inner);
+        } else if let Some(content) = &result.content {
+            self.census.add_probed(path, &content.result);
+        }
+        if let Some(inner) = &result.facts {
+            self.add_inner(path, inner);
+        }
+    }
+
     pub(crate) fn add_listing(&mut self, bytes: &[u8]) {
-        self.listing.get_or_insert_default().feed(bytes);
+        self.listing.get_or_insert_default().feed(bytes, |name| self.census.add_unchanged(name));
     }
 
     /// Adds what the findings about the inner archive at `path` do not show.
-    pub(crate) fn add_inner(&mut self, path: &[u8], inner: &Facts) {
+    fn add_inner(&mut self, path: &[u8], inner: &Facts) {
         let further = inner.losses.further_files();
         if further > 0 && self.further_absent_files.len() < MAX_INNER_ARCHIVES {
             self.further_absent_files.insert(normalized(path).into_owned(), further);
@@ -36,10 +59,18 @@ impl FactCollector {
     }
 
     /// Returns the facts that do not depend on the rules.
-    pub(crate) fn take_structure(&mut self) -> Facts {
+    pub(crate) fn take_structure(&mut self, is_complete: bool) -> Facts {
         let listing = self.listing.take().map(|reader| Box::new(reader.finish()));
         let omits_files = listing.as_ref().is_some_and(|listing| listing.unchanged > 0);
-        Facts { link: if omits_files { ChainLink::Incremental } else { ChainLink::Full }, listing, ..Facts::default() }
+        let (mut census, volatile_bytes) = std::mem::take(&mut self.census).finish().filter(|_| is_complete).unzip();
+        census.iter_mut().for_each(|census| census.is_confidential = self.has_encrypted_content);
+        Facts {
+            census: census.map(Box::new),
+            volatile_bytes,
+            link: if omits_files { ChainLink::Incremental } else { ChainLink::Full },
+            listing,
+            ..Facts::default()
+        }
     }
 
     pub(crate) fn loss_signs(

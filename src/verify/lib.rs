@@ -55,6 +55,7 @@
 
 mod archive;
 mod backup_manifest;
+mod census;
 mod compare;
 mod conclusion;
 mod content;

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{base_name_str, escaped_short, parent_path_str};
-use veritar_history::document::{ArchiveRecord, Finding, Overall};
+use veritar_history::document::{ArchiveRecord, Finding, Overall, is_representative};
 use veritar_history::{BackupTime, ChainLink, Facts, Level, SeriesPosition, TimeSource, date_in, suggests_data_loss};
 
 use super::grouping::{File, Group, Member};
@@ -25,6 +25,8 @@ pub(super) struct Backup {
     pub(super) bytes: u64,
     /// The size before compression. It is only known for an intact archive.
     pub(super) content_bytes: Option<u64>,
+    /// The size by which backups are compared. It leaves out volatile content, if that is known.
+    pub(super) compared_bytes: Option<u64>,
     pub(super) is_incremental: bool,
     pub(super) is_deleted: bool,
     /// The number in the receipt, and a name for the backups whose numbers can be compared with it.
@@ -130,13 +132,17 @@ impl Backup {
         let facts = record.map(ArchiveRecord::facts).unwrap_or_default();
         let is_incremental = match member.dated.level {
             Some(Level::Incremental) => true,
-            Some(Level::Full) if may_only_exclude_files(&facts) => false,
+            Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
             _ => facts.link == ChainLink::Incremental,
         };
         Self {
             path: path.to_owned(),
             record: index,
             content_bytes: (condition == Condition::Intact).then_some(content_bytes),
+            compared_bytes: facts
+                .volatile_bytes
+                .filter(|_| condition == Condition::Intact)
+                .map(|volatile| content_bytes.saturating_sub(volatile)),
             condition,
             may_have_lost_data: record.is_some_and(|record| record.findings.iter().any(warns_of_data_loss)),
             time: member.dated.time,
@@ -187,6 +193,11 @@ fn may_only_exclude_files(facts: &Facts) -> bool {
     facts.listing.as_ref().is_some_and(|listing| listing.archived > listing.unchanged)
 }
 
+/// By lowering this warning, the user accepts that even a full backup leaves files out.
+fn accepts_exclusions(options: &AuditOptions) -> bool {
+    options.severities.get(&code::TAR_INCREMENTAL) == Some(Severity::Info)
+}
+
 /// Returns the backups of a series, oldest first.
 pub(super) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
     // A job that is still running has not failed. It only counts if the series has no finished backup.
@@ -196,14 +207,35 @@ pub(super) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
     let counted: Vec<&Member<'_>> = members().filter(|member| is_finished(member) || !has_finished).collect();
     let mut backups: Vec<Backup> = counted.iter().map(|member| Backup::new(member, group.is_unread, options)).collect();
 
-    // By lowering this warning, the user accepts a series in which even the first archive leaves files out.
-    let accepts_exclusions = options.severities.get(&code::TAR_INCREMENTAL) == Some(Severity::Info);
-    if accepts_exclusions && backups.iter().all(|backup| backup.is_incremental) {
+    if accepts_exclusions(options) && backups.iter().all(|backup| backup.is_incremental) {
         let may_be_full =
             |member: &Member<'_>| member.file.record().is_some_and(|record| may_only_exclude_files(&record.facts()));
         if let Some((first, _)) = backups.iter_mut().zip(counted).find(|(_, member)| may_be_full(member)) {
             first.is_incremental = false;
         }
     }
+    if !can_compare_stable_sizes(&backups) {
+        backups.iter_mut().for_each(|backup| backup.compared_bytes = backup.content_bytes);
+    }
     backups
+}
+
+/// Whether all recent backups state their volatile content, and the rest of at least one is not negligible.
+fn can_compare_stable_sizes(backups: &[Backup]) -> bool {
+    /// A smaller size has become the usual one within this many nightly backups.
+    const RECENT_BACKUPS: usize = 40;
+    let recent = || {
+        backups
+            .iter()
+            .rev()
+            .filter(|backup| backup.content_bytes.is_some() && !backup.is_incremental)
+            .take(RECENT_BACKUPS)
+    };
+    let largest = recent()
+        .map(|backup| backup.compared_bytes)
+        .max()
+        .flatten()
+        .zip(recent().filter_map(|backup| backup.content_bytes).max());
+    recent().all(|backup| backup.compared_bytes.is_some())
+        && largest.is_some_and(|(stable, content)| is_representative(stable, content))
 }

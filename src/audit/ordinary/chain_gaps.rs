@@ -48,10 +48,11 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         backups.array_windows().zip(1..).filter(|([_, later], _)| later.is_incremental)
     {
         let unknown = listing(backup).zip(listing(previous)).map_or(0, |(own, previous)| own.unknown_to(previous));
-        let is_late = usual.zip(interval(pair)).map(|(usual, own)| own > usual * 3 / 2);
+        let is_late =
+            usual.zip(interval(pair)).map(|(usual, own)| own > usual * 3 / 2 && !is_weekend_between(previous, backup));
         let skips_number = skips_number(previous, backup);
         let is_on_time = is_late == Some(false) && intervals.len() > MIN_INTERVALS && !skips_number;
-        let has_pause = is_late == Some(true) && usual >= Some(HALF_A_DAY) && !is_weekend_between(previous, backup);
+        let has_pause = is_late == Some(true) && usual >= Some(HALF_A_DAY);
         // A differential backup needs only the full one.
         let is_differential = base_name_str(&backup.path).contains("diff");
 
@@ -62,7 +63,9 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         } else {
             continue;
         };
-        let is_certain = unknown > 0 && !is_on_time && (!has_exclusions || has_pause || skips_number);
+        // The archives of a weekend may have been lost, too.
+        let is_unexplained = !is_on_time || is_weekend_between(previous, backup);
+        let is_certain = unknown > 0 && is_unexplained && (!has_exclusions || has_pause || skips_number);
         let verb = if is_certain { "needs" } else { "may need" };
         let message =
             format!("{} {verb} an archive that was made after {}: {evidence}", backup.name(), previous.name());

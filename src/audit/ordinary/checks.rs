@@ -9,16 +9,17 @@ use jiff::SignedDuration;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, escaped_short, human_bytes, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
-use veritar_history::{CLOCK_TOLERANCE, Schedule, TimeSource};
+use veritar_history::{CLOCK_TOLERANCE, Schedule, TimeSource, intended_path};
 
-use super::Series;
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::trends::{self, Decline, PERCENT};
+use super::{Series, contents};
 use crate::assessment::{AuditOptions, Readiness};
 use crate::checks::{MAX_REPEATED, repeated};
+use crate::losses::{self, Censuses};
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;
@@ -41,6 +42,7 @@ pub(super) fn check_series(
     sign: Option<ClusterSign>,
     records: &[ArchiveRecord],
     options: &AuditOptions,
+    censuses: Censuses<'_>,
 ) -> Option<Series> {
     let backups = backup::oldest_first(group, options);
     let schedule = Schedule::of(backups.iter().map(Backup::position).collect(), options.restore_time);
@@ -57,6 +59,14 @@ pub(super) fn check_series(
             None
         }
     };
+    let compared = contents::compared(&backups, records);
+    let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
+    let losses = losses::find(&indexes, records, censuses, &options.items);
+    let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
+    for finding in losses::findings(&losses, &newest_intact, records) {
+        checks.add(finding);
+    }
+
     let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
     let verdict =
         if evidence.is_some() || group.is_unread { by_findings } else { by_findings.max(Readiness::Undecided) };
@@ -70,6 +80,8 @@ pub(super) fn check_series(
         interval_days: schedule.as_ref().and_then(Schedule::interval_days),
         max_age: checks.max_age(),
         findings: checks.findings,
+        contents: contents::over_time(&compared, &losses, censuses),
+        losses,
         backups,
     })
 }
@@ -212,7 +224,8 @@ impl<'a> Checks<'a> {
                 let message = format!("{name} is incremental, but no full backup was found before it");
                 let why = "An incremental backup contains only the files that have changed.";
                 let fix = "Add the directory with the full backup to the command, or make a full backup. With \
-                    `--exclude`, tar marks even a full backup as incomplete; put `full` into its name.";
+                    `--exclude`, tar marks even a full backup as incomplete; put `full` into its name, and add \
+                    `--severity tar/incremental=info`.";
                 return self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, fix));
             }
         };
@@ -269,7 +282,7 @@ impl<'a> Checks<'a> {
             return self.add(finding(&code::AUDIT_NEWEST_SHRUNK, compare(size, usual))).then_some(UsualSize);
         }
 
-        let size = full.content_bytes?;
+        let size = full.compared_bytes?;
         if let Some(decline) = self.shrank_long_ago.filter(|decline| is_much_smaller(size, decline.usual))
             && let Some(larger) = self.backups.get(decline.last_usual).filter(|larger| !larger.is_deleted)
         {
@@ -368,8 +381,17 @@ impl<'a> Checks<'a> {
             let more = messages.split_off(MAX_REPEATED).len();
             messages.push(format!("{more} more archives do not pass; `veritar verify` lists them"));
         }
+        // A second file of the newest run, such as its copy in `weekly`, is not old. A repeated attempt is.
+        let is_twin = |[before, last]: &[Backup; 2]| {
+            before.start() == last.start()
+                && !before.is_deleted
+                && describe(before).is_some()
+                && intended_path(&before.path) == before.path
+        };
+        let mut has_bad_twin = self.backups.get(..=newest).and_then(<[Backup]>::last_chunk).is_some_and(is_twin);
         for message in messages {
-            self.add(finding(&code::AUDIT_OLDER_DAMAGED, message));
+            let severity = if std::mem::take(&mut has_bad_twin) { Severity::Warning } else { Severity::Info };
+            self.add(finding(&code::AUDIT_OLDER_DAMAGED, message).with_severity(severity));
         }
     }
 

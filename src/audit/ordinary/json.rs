@@ -4,10 +4,12 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
 
 use super::Series;
 use super::backup::{Backup, Condition};
+use super::contents::SeriesContents;
 use crate::assessment::Audit;
 use crate::render::RestoreStep;
 use crate::restore::DatabaseNames;
@@ -43,6 +45,11 @@ pub(crate) struct SeriesDocument<'a> {
     loss: Option<String>,
     /// The steps that restore `to_restore`. They do not need root, unless files must get their owners back.
     steps: Vec<RestoreStep>,
+    /// The items of earlier backups that the newest intact backup lacks.
+    #[serde(skip_serializing_if = "<[Loss]>::is_empty")]
+    lost_items: &'a [Loss],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    contents: Option<&'a SeriesContents>,
     /// All backups of the series, the oldest first.
     history: Vec<SeriesBackup<'a>>,
 }
@@ -83,6 +90,8 @@ impl<'a> SeriesDocument<'a> {
             lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),
             loss: series.loss(now),
             steps: series.steps(records, &audit.options.series, names).into_iter().map(RestoreStep::from).collect(),
+            lost_items: &series.losses,
+            contents: series.contents.as_ref(),
             history: series.backups.iter().map(SeriesBackup::of).collect(),
         }
     }

@@ -11,6 +11,7 @@ mod backup;
 mod chain_gaps;
 mod checks;
 mod cluster_signs;
+mod contents;
 mod grouping;
 mod json;
 mod renamed;
@@ -18,15 +19,16 @@ mod text;
 mod trends;
 mod unread;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{strays, suggests_data_loss};
+use veritar_history::{Loss, strays, suggests_data_loss};
 
 use crate::assessment::{AuditOptions, Readiness};
+use crate::losses::Censuses;
 use crate::record::AuditedArchive as _;
 use crate::restore::{DatabaseNames, PlannedRestoreStep};
 use backup::{Backup, Condition};
@@ -37,7 +39,8 @@ pub(crate) use json::SeriesDocument;
 pub(crate) use text::write_series;
 
 /// The warnings that even a quiet audit prints.
-const ALARMING_WARNINGS: [&Code; 5] = [
+const ALARMING_WARNINGS: [&Code; 6] = [
+    &code::AUDIT_OLDER_DAMAGED,
     &code::AUDIT_CHAIN_GAP,
     &code::AUDIT_INCOMPRESSIBLE,
     &code::AUDIT_MISSED,
@@ -118,7 +121,9 @@ impl SeriesAudit {
     pub(crate) fn needs_attention(&self) -> bool {
         let mut findings = self.counted().iter().flat_map(|series| &series.findings);
         findings.any(|finding| {
-            let is_alarming = ALARMING_WARNINGS.contains(&finding.code) || suggests_data_loss(finding.code);
+            let is_alarming = ALARMING_WARNINGS.contains(&finding.code)
+                || suggests_data_loss(finding.code)
+                || finding.code.area() == "loss";
             is_alarming && finding.severity > Severity::Info
         })
     }
@@ -143,6 +148,9 @@ pub struct Series {
     backups: Vec<Backup>,
     /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
     to_restore: Vec<usize>,
+    /// The items of earlier backups that the newest intact one lacks.
+    losses: Vec<Loss>,
+    contents: Option<contents::SeriesContents>,
     /// The usual number of days between two backups, if they follow a schedule.
     interval_days: Option<i64>,
     /// The age that the newest backup may have, or `None` if its age was not checked.
@@ -202,7 +210,10 @@ impl Series {
         }
         let lost = self.lost_time(now).filter(|lost| lost.as_mins() > 0);
         let length = lost.map(|lost| format!(" (up to {})", human_duration(lost.as_secs()))).unwrap_or_default();
-        Some(format!("all changes after {}{length}", restored.time_text()))
+        let database = self.unrestored_losses().find(|loss| loss.is_severe);
+        let more = database
+            .map(|loss| format!(", and those of {} after {}", loss.subject(), loss.last.time.strftime("%Y-%m-%d")));
+        Some(format!("all changes after {}{length}{}", restored.time_text(), more.unwrap_or_default()))
     }
 
     fn steps(
@@ -212,7 +223,31 @@ impl Series {
         names: &mut DatabaseNames,
     ) -> Vec<PlannedRestoreStep> {
         let archives: Vec<&ArchiveRecord> = self.restored().filter_map(|backup| records.get(backup.record?)).collect();
-        crate::restore::series_steps(&archives, &self.label, &options.secret_options, names)
+        let mut steps = crate::restore::series_steps(&archives, &self.label, &options.secret_options, names);
+        let mut by_archive = BTreeMap::<&str, Vec<&Loss>>::new();
+        for loss in self.unrestored_losses() {
+            if let Some(archive) = crate::losses::last_archive(loss, records) {
+                by_archive.entry(&archive.source).or_default().push(loss);
+            }
+        }
+        for ((archive, losses), number) in by_archive.into_iter().zip(1..) {
+            steps.push(crate::restore::recovery_step(
+                archive,
+                &losses,
+                &format!("{}-{number}", self.label),
+                &options.secret_options,
+            ));
+        }
+        steps
+    }
+
+    /// Returns the first losses that the archives to restore also have.
+    fn unrestored_losses(&self) -> impl Iterator<Item = &Loss> {
+        let position = |loss: &Loss| self.backups.iter().position(|backup| backup.path == loss.last.archive);
+        self.losses
+            .iter()
+            .take(crate::losses::MAX_NAMED)
+            .filter(move |loss| position(loss) < self.to_restore.last().copied())
     }
 }
 
@@ -255,7 +290,7 @@ impl<'a> AllSeries<'a> {
 
     /// Checks each series that is not just the backups of a cluster. `has_cluster` says whether the audit has found
     /// one.
-    pub(crate) fn audit(&self, has_cluster: bool) -> SeriesAudit {
+    pub(crate) fn audit(&self, has_cluster: bool, censuses: Censuses<'_>) -> SeriesAudit {
         let options = self.options;
         let expects_cluster = has_cluster || options.requires_cluster();
         let mut audit =
@@ -274,7 +309,7 @@ impl<'a> AllSeries<'a> {
             let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
             match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
                 Some(reason) => audit.left_out.push((group.name.clone(), reason)),
-                None => match checks::check_series(group, *sign, self.records, options) {
+                None => match checks::check_series(group, *sign, self.records, options, censuses) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
                         audit.left_out.push((
                             series.name,
@@ -308,7 +343,7 @@ impl<'a> AllSeries<'a> {
         audit
     }
 
-    /// Adds a warning to the newest of each set of similar files that could not be grouped.
+    /// Adds a warning to the oldest of each set of similar files that could not be grouped.
     fn warn_of_strays(&self, listed: &mut [Series]) {
         let groups = self.groups.iter().map(|(group, _)| group).filter(|group| !group.is_declared);
         let single = |group: &Group<'a>| {
@@ -318,15 +353,21 @@ impl<'a> AllSeries<'a> {
         };
         let (positions, singles): (Vec<usize>, Vec<_>) = groups.filter_map(single).unzip();
         for found in strays(&singles, self.options.restore_time) {
-            let Some(series) = found.indexes.last().and_then(|newest| listed.get_mut(*positions.get(*newest)?)) else {
+            let Some(series) = found.indexes.first().and_then(|oldest| listed.get_mut(*positions.get(*oldest)?)) else {
                 continue;
             };
+            let advice = match (&found.rule, self.options.max_age) {
+                (Some(rule), _) => {
+                    format!("if they are backups of the same thing, add `--group {}`", shell_quoted(rule))
+                }
+                (None, None) => "set a limit with --max-age".to_owned(),
+                (None, Some(_)) => continue,
+            };
             let message = format!(
-                "{} and {} similar files each count as a series, so their ages and sizes were not compared; if one job \
-                 writes them, add `--group {}`",
+                "{} is the oldest of {} similar files that each count as a series, so their ages and sizes were not \
+                 compared; {advice}",
                 escaped_short(series.name.as_bytes()),
-                found.indexes.len() - 1,
-                shell_quoted(&found.rule)
+                found.indexes.len()
             );
             series.findings.push(self.options.severities.apply(Finding::new(
                 &code::AUDIT_UNGROUPED,

@@ -126,8 +126,8 @@ fn write_findings<'a>(
         for finding in series.findings.iter().filter(|finding| finding.severity == severity) {
             write_message(out, finding)?;
             // The audit's own warnings are rare and need action. Those of an archive tend to recur every night.
-            let is_important =
-                severity == Severity::Error || (severity == Severity::Warning && finding.code.area() == "audit");
+            let is_important = severity == Severity::Error
+                || (severity == Severity::Warning && ["audit", "loss"].contains(&finding.code.area()));
             if (is_important || !is_brief) && explained.insert((finding.why(), finding.fix())) {
                 explain_finding(out, finding, "")?;
             }

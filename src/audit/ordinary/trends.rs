@@ -59,8 +59,9 @@ struct Sample {
 /// Follows the size of the content of the intact full backups.
 pub(super) fn sizes(backups: &[Backup]) -> Trend {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
-    let samples = full
-        .filter_map(|(position, backup)| Some(Sample { position, value: backup.content_bytes?, time: backup.start() }));
+    let samples = full.filter_map(|(position, backup)| {
+        Some(Sample { position, value: backup.compared_bytes?, time: backup.start() })
+    });
     follow(samples, is_much_smaller)
 }
 

@@ -24,7 +24,7 @@ mod swarm;
 mod ucp;
 
 pub(crate) use databases::DatabaseNames;
-pub(crate) use series::series_steps;
+pub(crate) use series::{recovery_step, series_steps};
 pub(crate) use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
 

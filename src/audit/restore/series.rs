@@ -4,7 +4,8 @@
 //! last checksum. Everything is restored under a new name, so no step replaces existing data.
 
 use veritar_archive::FileName;
-use veritar_core::{base_name_str, code, counted, human_bytes, shell_quoted};
+use veritar_core::{base_name_str, code, counted, escaped, human_bytes, shell_quoted};
+use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
 
 use super::databases::{self, DatabaseNames, Dump};
@@ -36,6 +37,21 @@ pub(crate) fn series_steps(
     steps.extend(databases::steps(&dumps, names));
     steps.extend(plan.last_step(newest, &dumps));
     steps
+}
+
+/// Returns the step that extracts the last `archive` with items that the restored backup lacks.
+pub(crate) fn recovery_step(archive: &str, losses: &[&Loss], label: &str, secret_options: &str) -> PlannedRestoreStep {
+    let subjects: Vec<String> = losses.iter().map(|loss| loss.subject()).collect();
+    let source = shell_quoted(&without_leading_dash(archive));
+    let command = format!("veritar extract {source} --to recovered-{label} {}", secret_options.trim());
+    PlannedRestoreStep {
+        action: format!("Recover {} from {}", subjects.join(" and "), escaped(archive.as_bytes())),
+        commands: vec![command.trim_end().to_owned()],
+        check: Some(format!(
+            "recovered-{label} has the data; an incremental archive also needs the archives before it"
+        )),
+        ..PlannedRestoreStep::default()
+    }
 }
 
 /// Returns the format that holds the members: `tar`, `cpio`, `folder`, or `file` for a single dump.

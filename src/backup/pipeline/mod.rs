@@ -279,6 +279,11 @@ fn run(
         if let Some(totals) = result.outcome.as_ref().and_then(|outcome| outcome.totals) {
             result.receipt.set_content_bytes(totals.payload_bytes);
         }
+        if let Some(outcome) = &result.outcome {
+            let is_secret = is_encrypted(outcome) || !result.receipt.is_unencrypted();
+            let baseline = succession::baseline(series, directory);
+            result.receipt.compare(baseline, outcome.facts.census.as_deref(), is_secret, &options.items);
+        }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
         for warning in pruner.predict_after(&assume_passed(&result.receipt, series)).all_warnings() {
             result.receipt.add_warning(warning);

@@ -7,6 +7,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use veritar_history::ItemChoices;
 use veritar_io::ObjectLock;
 use veritar_verify::{Percent, VerifyOptions};
 
@@ -49,6 +50,8 @@ pub struct BackupOptions {
     pub redundancy: Option<Percent>,
     /// The retention policy, which decides which older archives are kept.
     pub retention: Retention,
+    /// The user's decisions about items that earlier backups had.
+    pub items: ItemChoices,
     /// Whether a failed archive is kept or deleted.
     pub on_failure: OnFailure,
 }

@@ -4,13 +4,14 @@
 //! keys that are needed to restore it.
 
 use veritar_core::{escaped_path, escaped_short};
+use veritar_history::Baseline;
 use veritar_history::document::{Overall, Receipt};
 
 use super::BackupOptions;
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::product::Inspection;
-use crate::publish::{ArchiveCondition, Pruner, Retention};
+use crate::publish::{ArchiveCondition, Pruner, Retention, TargetDirectory};
 use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
 use crate::series::{self, JoinedSeries};
 
@@ -43,6 +44,13 @@ pub(super) fn join_series(
     let series = series::join_series(receipt, machine, &history, &directory);
     receipt.inherit_sizes(&series.receipts);
     Ok(series)
+}
+
+/// Reads the baseline of the latest good backup that has one.
+pub(super) fn baseline(series: &JoinedSeries, directory: &TargetDirectory) -> Baseline {
+    let mut with_baseline =
+        series.receipts.iter().rev().filter(|receipt| receipt.has_passed() && receipt.baseline.is_some());
+    with_baseline.find_map(|receipt| directory.full_receipt(&receipt.archive)?.baseline).unwrap_or_default()
 }
 
 /// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets
@@ -117,6 +125,7 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     let Some(latest) = latest_good(series) else { return assumed };
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
+        assumed.baseline.clone_from(&latest.baseline);
     }
     if receipt.content_bytes.is_none() {
         assumed.bytes = latest.bytes;

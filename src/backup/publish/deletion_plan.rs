@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use veritar_history::document::{Receipt, SeriesDecisions, SeriesId};
+use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller};
 
 use super::chains::{Chain, chains};
 use super::keep::{KeepReason, Retention, keep_in_both_orders};
@@ -258,8 +258,7 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::Secret);
         }
 
-        candidates
-            .retain(|newer| !is_much_smaller(&newer.receipt, old) && !is_much_smaller(&newer.receipt, chain.base));
+        candidates.retain(|newer| !has_shrunk(&newer.receipt, old) && !has_shrunk(&newer.receipt, chain.base));
         candidates.retain(|newer| !chain.has_outgrown(old, &newer.receipt));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::Larger);
@@ -267,11 +266,16 @@ impl<'a> WitnessConditions<'a> {
 
         // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
         candidates.retain(|newer| newer.receipt.loss_evidence().further_loss(&chain.losses).is_none());
+        if candidates.is_empty() {
+            return WitnessSearch::NotFound(KeepReason::PossibleLoss);
+        }
+
+        candidates.retain(|newer| !newer.receipt.lacks_item_of(old));
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),
             (None, Some(unchecked)) => WitnessSearch::NeedsCheck(&unchecked.receipt),
-            (None, None) => WitnessSearch::NotFound(KeepReason::PossibleLoss),
+            (None, None) => WitnessSearch::NotFound(KeepReason::LastCopy),
         }
     }
 
@@ -328,10 +332,10 @@ impl<'a> ReleasedSecrets<'a> {
 
 /// Returns whether `newer` holds less than half as much data as `old`. If either content size is unknown, the file
 /// sizes are compared instead.
-fn is_much_smaller(newer: &Receipt, old: &Receipt) -> bool {
+fn has_shrunk(newer: &Receipt, old: &Receipt) -> bool {
     let (new_bytes, old_bytes) = match (newer.content_size(), old.content_size()) {
         (Some(new_content), Some(old_content)) => (new_content, old_content),
         _ => (newer.bytes, old.bytes),
     };
-    new_bytes.saturating_mul(2) < old_bytes
+    is_much_smaller(new_bytes, old_bytes)
 }

@@ -60,6 +60,8 @@ pub enum KeepReason {
     Larger,
     /// The archive has expired, but every newer archive that could replace it has a new warning about lost data.
     PossibleLoss,
+    /// The archive has expired, but is the last one with a database, table or directory.
+    LastCopy,
     /// The archive has expired, but no newer archive opens with the same secret.
     Secret,
     /// The archive has expired, but is the newest one that was written under the previous host name.
@@ -84,6 +86,7 @@ impl KeepReason {
             Self::NeededByIncremental => "needed by an incremental backup",
             Self::Larger => "larger",
             Self::PossibleLoss => "newer archives may have lost data",
+            Self::LastCopy => "last copy of lost data",
             Self::Secret => "earlier secret",
             Self::PreviousHost => "previous host name",
             Self::NoIntactSuccessor => "no newer intact archive",

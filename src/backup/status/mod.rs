@@ -27,7 +27,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_path, shell_quoted};
 use veritar_history::document::{Overall, SeriesId, Tool, is_origin};
-use veritar_history::{SeriesPosition, in_order};
+use veritar_history::{Baseline, Loss, SeriesPosition, in_order};
 use veritar_report::schema_of;
 
 use crate::publish::Target;
@@ -134,6 +134,9 @@ struct Series {
     /// Present while the last good backup holds less than half as much data as earlier ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     shrank: Option<Shrinkage>,
+    /// The databases, tables and directories of earlier backups that the last good backup lacks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    losses: Vec<Loss>,
     /// Whether another host writes the series with the same machine identifier.
     #[serde(skip)]
     is_clone: bool,
@@ -330,6 +333,7 @@ impl Series {
             |run: &&FoundRun| run.kind == RunKind::Good && run.receipt.plan_entry.as_ref() == plan_entry;
         let comparable: Vec<&FoundRun> = runs.iter().copied().filter(is_comparable).collect();
         let shrank = Shrinkage::find(&comparable);
+        let baseline = comparable.iter().rev().find_map(|run| run.receipt.baseline.as_ref());
 
         let mut unopened = 0;
         let mut secret_changed = None;
@@ -368,6 +372,7 @@ impl Series {
             failures_since: failures.len(),
             last_failure: failures.last().map(|run| run.run.clone()),
             shrank,
+            losses: baseline.into_iter().flat_map(Baseline::reported).cloned().collect(),
             is_clone: clone_host.is_some(),
         }
     }

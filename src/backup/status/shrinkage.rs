@@ -8,6 +8,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::human_bytes;
+use veritar_history::document::is_much_smaller;
 
 use super::receipts::FoundRun;
 
@@ -35,7 +36,7 @@ impl Shrinkage {
 
         for run in earlier.iter().rev() {
             let Some(earlier_content_bytes) = run.receipt.content_size() else { continue };
-            if earlier_content_bytes > content_bytes.saturating_mul(2) {
+            if is_much_smaller(content_bytes, earlier_content_bytes) {
                 return Some(Self { content_bytes, earlier_content_bytes, archive: Some(run.run.archive.clone()) });
             }
         }

@@ -5,6 +5,7 @@
 use std::io::{self, Write};
 
 use veritar_core::{counted, counted_as, human_bytes};
+use veritar_history::Loss;
 use veritar_history::document::Overall;
 use veritar_report::{TextWriter, styled_verdict};
 
@@ -107,6 +108,11 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
     }
     if let Some(shrinkage) = &series.shrank {
         rows.push(("size", shrinkage.to_string()));
+    }
+    for warning in series.losses.iter().map(Loss::warning) {
+        if !rows.iter().any(|(_, text)| text.contains(&warning)) {
+            rows.push(("warning", warning));
+        }
     }
 
     rows.push(("kept", counted(series.good_archives, "good archive")));

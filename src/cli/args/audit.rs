@@ -13,7 +13,7 @@ use super::archive_path::path_parser;
 use super::secrets::typed_secret_options;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
-use super::{CheckArgs, FailOn, ReadArgs, ReportArgs, SearchArgs};
+use super::{CheckArgs, FailOn, ItemArgs, ReadArgs, ReportArgs, SearchArgs};
 use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = "\
@@ -190,6 +190,8 @@ pub(crate) struct Audit {
     #[command(flatten)]
     pub(crate) checks: CheckArgs,
     #[command(flatten)]
+    pub(crate) items: ItemArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -217,6 +219,7 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.clusters.clone_from(&args.selection.cluster);
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
     options.grouping = args.search.groups.grouping();
+    options.items = args.items.choices();
     options.series.counts_all = args.all_series;
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();

@@ -24,7 +24,7 @@ use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum};
 use jiff::tz::TimeZone;
-use veritar_history::{GroupRule, Grouping};
+use veritar_history::{GroupRule, Grouping, ItemChoices};
 
 use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
@@ -155,6 +155,28 @@ pub(crate) struct GroupArgs {
 impl GroupArgs {
     pub(crate) fn grouping(&self) -> Grouping {
         Grouping { rules: self.group.clone(), zone: TimeZone::system() }
+    }
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct ItemArgs {
+    /// Accept that a database, table or directory of earlier backups is gone (repeatable)
+    ///
+    /// Give the name that the finding shows. It also covers everything below that name. `veritar backup` records the
+    /// decision in the receipt, so one run with this option is enough.
+    #[arg(long, value_name = "NAME", env = "VERITAR_ACCEPT_LOSS", help_heading = "Checks", hide_short_help = true)]
+    accept_loss: Vec<String>,
+    /// Report the loss of a directory or table although it looks temporary (repeatable)
+    ///
+    /// veritar normally ignores caches, logs, sessions and queues. Give the path in the archive, such as `app/logs`, or
+    /// `shop.sql/audit_log` for a table.
+    #[arg(long, value_name = "NAME", env = "VERITAR_WATCH_ITEM", help_heading = "Checks", hide_short_help = true)]
+    watch_item: Vec<String>,
+}
+
+impl ItemArgs {
+    pub(crate) fn choices(&self) -> ItemChoices {
+        ItemChoices { accepted: self.accept_loss.clone(), watched: self.watch_item.clone() }
     }
 }
 

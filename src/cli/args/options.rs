@@ -9,7 +9,8 @@ use serde::de::IgnoredAny;
 use veritar_core::code::Severity;
 use veritar_core::{Limits, decode_text, escaped, escaped_path};
 use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
-use veritar_history::document::reported_archives;
+use veritar_history::document::{ArchiveRecord, Receipt, reported_archives};
+use veritar_history::{Baseline, Census};
 use veritar_io::{ArchivePath, read_up_to};
 use veritar_rule::{
     ARCHIVE_ONLY, RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, parse_rules_with,
@@ -136,8 +137,18 @@ pub(crate) fn severities(typed: &[String]) -> Result<SeverityOverrides, CliError
 /// The maximum size of a JSON report that veritar reads.
 pub(crate) const REPORT_BYTES: u64 = 256 << 20;
 
-/// Returns the size of the previous backup. `path` is either that backup or a JSON report about it.
-pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
+/// The file that `--previous` names.
+pub(crate) enum Previous {
+    Archive,
+    /// A report, with the name and the census of its archive.
+    Report(String, Option<Box<Census>>),
+    Receipt(Baseline),
+}
+
+/// Returns the size of the previous backup, and what else is known.
+///
+/// `path` is either that backup or a JSON report about it.
+pub(crate) fn previous(path: &Path) -> Result<(u64, Previous), CliError> {
     let shown = escaped_path(path).to_string();
     let unreadable = |error: std::io::Error| CliError::Usage(format!("failed to read --previous {shown}: {error}"));
     let metadata = std::fs::metadata(path).map_err(unreadable)?;
@@ -148,15 +159,19 @@ pub(crate) fn previous(path: &Path) -> Result<u64, CliError> {
     // Anything that is not valid JSON is taken to be the backup itself.
     let start = read_up_to(path, 8).map_err(unreadable)?;
     if metadata.len() > REPORT_BYTES || !decode_text(&start).starts_with(b"{") {
-        return Ok(metadata.len());
+        return Ok((metadata.len(), Previous::Archive));
     }
     let bytes = read_up_to(path, REPORT_BYTES).map_err(unreadable)?;
     if serde_json::from_slice::<IgnoredAny>(&decode_text(&bytes)).is_err() {
-        return Ok(metadata.len());
+        return Ok((metadata.len(), Previous::Archive));
     }
 
     let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
-    archive.filter(|archive| archive.error.is_none()).map(|archive| archive.bytes).ok_or_else(|| {
+    let describe = |archive: ArchiveRecord| match Receipt::parse(&bytes).ok().and_then(|receipt| receipt.baseline) {
+        Some(baseline) => (archive.bytes, Previous::Receipt(baseline)),
+        None => (archive.bytes, Previous::Report(archive.source, archive.facts.and_then(|facts| facts.census))),
+    };
+    archive.filter(|archive| archive.error.is_none()).map(describe).ok_or_else(|| {
         CliError::Usage(format!(
             "--previous {shown} is a JSON file, but not a veritar report that states the size of an archive"
         ))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use veritar_audit::{
     Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, Series,
-    SkippedFile, add_receipts, add_times, audit, audit_document, ended_and_deleted, summarize, without_rejected,
+    SkippedFile, add_receipts, add_times, audit_document, audit_with, ended_and_deleted, summarize, without_rejected,
     write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::escaped;
@@ -87,7 +87,13 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     }
     add_receipts(&mut records, &found.paths);
     if let Some(results) = &results {
-        records.extend(results.deleted_reports(&args.paths, &found).map(to_summary));
+        for deleted in results.deleted_reports(&args.paths, &found) {
+            let packed_record = packed.pack(deleted);
+            records.push(to_summary(ArchiveRecord {
+                is_deleted: true,
+                ..packed.push(packed_record).map_err(unpack_error)?
+            }));
+        }
     }
     // By default, the restore steps name one file for each kind of secret. If there are several, the steps must name
     // them all, and must decrypt with veritar, because gpg accepts only one passphrase file.
@@ -98,7 +104,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 
     add_times(&mut records, &auditing);
     auditing.series.ended = ended_and_deleted(&records);
-    let mut audit = audit(&records, &auditing);
+    let mut audit = audit_with(&records, &auditing, &|index| packed.census(index));
     packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
     // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.

@@ -2,24 +2,27 @@
 
 use std::ffi::OsString;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
+use jiff::Timestamp;
 use veritar_audit::Freshness;
 use veritar_core::shell_quoted;
 use veritar_history::document::Overall;
+use veritar_history::{Baseline, ItemChoices, Sighting};
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
-use veritar_verify::Error;
+use veritar_verify::{Error, Verdict, Verification, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
+use crate::cli::args::options::Previous;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::values::duration;
-use crate::cli::args::{CheckArgs, ReadArgs, ReportArgs, SearchArgs, options};
+use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;
 use crate::cli::read::search;
 use crate::cli::reports::Reports;
@@ -68,16 +71,21 @@ pub(crate) struct Verify {
     pub(crate) search: SearchArgs,
     #[command(flatten)]
     pub(crate) checks: CheckArgs,
+    #[command(flatten)]
+    pub(crate) items: ItemArgs,
     /// Check certificates and the backup's age as of this date
     ///
     /// Give a day such as 2026-03-01, or a time such as 2026-03-01T08:00:00Z. A day means 00:00 UTC on that day. The
     /// default is now.
     #[arg(long, value_name = "DATE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) at: Option<String>,
-    /// Compare the size with the previous backup
+    /// Compare with the previous backup
     ///
     /// FILE is the previous backup, or a JSON report about it. veritar warns if the new archive is less than half as
     /// large as the previous one. A rule file can set another threshold with `min-size-ratio`.
+    ///
+    /// veritar also warns if a database, table or directory is gone. For that, it reads the previous backup, so a
+    /// report is faster.
     #[arg(long, value_name = "FILE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) previous: Option<PathBuf>,
     /// Require this digest of the archive file: sha256:HEX or blake3:HEX
@@ -115,11 +123,36 @@ fn accepting_command(typed: &[OsString]) -> String {
     format!("veritar {}", words.join(" "))
 }
 
+/// Returns what the previous backup contained, unless it is damaged or cannot be decrypted.
+fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baseline> {
+    let (archive, census) = match previous {
+        Previous::Receipt(baseline) => return Some(baseline),
+        Previous::Report(archive, census) => (archive, census),
+        Previous::Archive => {
+            let verified = batch.verify_one(&ArchivePath::from(path), batch.options.read.threads, &Arc::default());
+            let Verification { outcome, facts, .. } = verified.outcomes.ok()?.pop()?;
+            (outcome.source, facts.census)
+        }
+    };
+    let mut baseline = Baseline::default();
+    baseline.add(&*census?, Sighting { archive, ..Sighting::default() }, &ItemChoices::default());
+    Some(baseline)
+}
+
+fn add_losses(mut baseline: Baseline, verified: &mut Verification, choices: &ItemChoices, options: &VerifyOptions) {
+    let Some(census) = verified.facts.census.as_ref().filter(|_| verified.verdict != Verdict::Fail) else { return };
+    baseline.add(census, Sighting { time: Timestamp::now(), ..Sighting::default() }, choices);
+    for loss in baseline.reported() {
+        verified.outcome.add_finding(loss.finding("this archive"), options);
+    }
+}
+
 /// Runs the command. `typed` is the command line, beginning with the name of the program.
 pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     let mut options = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
-    options.previous_bytes = args.previous.as_deref().map(options::previous).transpose()?;
+    let (previous_bytes, previous) = args.previous.as_deref().map(options::previous).transpose()?.unzip();
+    options.previous_bytes = previous_bytes;
     let found = search::prepare(&args.search, &args.archives, &options.rules)?
         .failing_on_warnings(options.fail_on_warning)
         .with_unreadable(&args.archives);
@@ -164,12 +197,18 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let secrets = SharedSecrets::new(secrets);
     let checksums = Arc::default();
     let batch = Batch { archives, records, checksums, exclusions, inside, options: options.clone(), secrets };
+    let choices = args.items.choices();
+    let baseline =
+        args.previous.as_deref().zip(previous).and_then(|(path, previous)| baseline_of(path, previous, &batch));
     batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
         unverified_count -= 1;
         match verified.outcomes {
             Ok(mut outcomes) => {
                 if let (Some(freshness), Some(outcome)) = (&freshness, outcomes.last_mut()) {
                     greatest_accepted_age = greatest_accepted_age.max(freshness.check(path, &options, outcome));
+                }
+                if let (Some(baseline), Some(outcome)) = (&baseline, outcomes.last_mut()) {
+                    add_losses(baseline.clone(), outcome, &choices, &options);
                 }
                 for outcome in outcomes {
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));

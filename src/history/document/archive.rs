@@ -14,6 +14,7 @@ use veritar_core::code::{self, Code, Severity};
 
 use super::{Database, Overall, RegistryBlobs, TextOrBytes};
 use crate::backup_time::BackupTime;
+use crate::baseline::Baseline;
 use crate::facts::Facts;
 
 /// One archive. If it could not be read, only `source`, `verdict` and `error` are meaningful.
@@ -354,6 +355,9 @@ pub struct ReceiptSummary {
     /// The usual size of the content in this series. Only present if this backup has less than half of that size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrank_from: Option<u64>,
+    /// The losses that `veritar backup` has found.
+    #[serde(skip)]
+    pub baseline: Option<Box<Baseline>>,
 }
 
 impl ReceiptSummary {

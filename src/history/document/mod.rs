@@ -33,7 +33,7 @@ pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 pub use database::{Database, DatabaseKind};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
-pub use receipt_sizes::{is_much_smaller, usual_size};
+pub use receipt_sizes::{is_much_smaller, is_representative, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredTable, Step};
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};

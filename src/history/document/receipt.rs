@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
 use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
+use crate::baseline::Baseline;
 use crate::facts::ChainLink;
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
@@ -68,6 +69,9 @@ pub struct Receipt {
     /// retention deletes the receipts of those backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_content_bytes: Vec<u64>,
+    /// The sizes without caches, logs, sessions and queues, for the last good backups up to this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stable_bytes: Vec<u64>,
     /// Digests of the archive file.
     #[serde(default)]
     pub digests: BTreeMap<String, String>,
@@ -114,6 +118,9 @@ pub struct Receipt {
     /// The verification report, in the format of `verify --format json`.
     #[serde(default)]
     pub report: Option<Report<Vec<ArchiveRecord>>>,
+    /// What this backup and the earlier ones have contained, and what was lost. Receipts of earlier releases have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<Baseline>,
 }
 
 /// The machine that wrote a backup. Its host name alone is not enough, because hosts can share a name.
@@ -258,6 +265,7 @@ impl Receipt {
     /// Drops the commands and most of the report. This saves memory when thousands of receipts are loaded.
     pub fn without_details(mut self) -> Self {
         self.ran = Vec::new();
+        self.baseline.iter_mut().for_each(Baseline::forget_items);
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
                 let facts = Some(archive.facts().into_owned());
@@ -383,8 +391,18 @@ impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
         let shrank_from = receipt.usual_size_if_shrunk();
-        let Receipt { product, family, sequence, created, bytes, .. } = receipt;
-        Self { product, series: family, sequence, created, bytes, facts, ended: false, shrank_from }
+        let Receipt { product, family, sequence, created, bytes, baseline, .. } = receipt;
+        Self {
+            product,
+            series: family,
+            sequence,
+            created,
+            bytes,
+            facts,
+            ended: false,
+            shrank_from,
+            baseline: baseline.map(Box::new),
+        }
     }
 }
 

@@ -19,7 +19,13 @@ pub fn usual_size(earlier: &[u64]) -> Option<u64> {
 
 /// Whether data of this `size` counts as having shrunk from the `usual` size.
 pub fn is_much_smaller(size: u64, usual: u64) -> bool {
-    size < usual / 2
+    size.saturating_mul(2) < usual
+}
+
+/// Whether the size without volatile content can stand for a backup. It cannot in a backup of logs.
+pub fn is_representative(stable_bytes: u64, content_bytes: u64) -> bool {
+    const MIN_SHARE_DIVISOR: u64 = 100;
+    stable_bytes.saturating_mul(MIN_SHARE_DIVISOR) >= content_bytes
 }
 
 impl Receipt {
@@ -36,6 +42,12 @@ impl Receipt {
         }
         sizes.drain(..sizes.len().saturating_sub(MAX_COMPARED));
         self.earlier_content_bytes = sizes;
+        self.stable_bytes = series
+            .iter()
+            .rfind(|earlier| earlier.has_passed())
+            .map(|last| last.stable_bytes.clone())
+            .unwrap_or_default();
+        self.stable_bytes.drain(..self.stable_bytes.len().saturating_sub(MAX_COMPARED));
     }
 
     /// Whether the size of this backup reflects how much data its source holds. That is not true for an incremental
@@ -48,12 +60,23 @@ impl Receipt {
     pub fn usual_size_if_shrunk(&self) -> Option<u64> {
         let usual = usual_size(&self.earlier_content_bytes)?;
         let has_shrunk = self.has_steady_size() && is_much_smaller(self.content_size()?, usual);
-        has_shrunk.then_some(usual)
+        (has_shrunk && !self.has_lost_only_volatile_data(usual)).then_some(usual)
+    }
+
+    fn has_lost_only_volatile_data(&self, usual_content: u64) -> bool {
+        // A shorter list may begin after the data was lost.
+        let sizes =
+            self.stable_bytes.split_last().filter(|(_, earlier)| earlier.len() >= self.earlier_content_bytes.len());
+        let sizes = sizes.and_then(|(own, earlier)| Some((*own, usual_size(earlier)?)));
+        sizes.is_some_and(|(own, usual)| is_representative(usual, usual_content) && !is_much_smaller(own, usual))
     }
 
     /// Records the size of a good archive's content, and warns if it is much less than usual.
     pub fn set_content_bytes(&mut self, bytes: u64) {
         self.content_bytes = Some(bytes);
+        if !self.is_incremental() {
+            self.stable_bytes.push(bytes.saturating_sub(self.archive_facts().volatile_bytes.unwrap_or_default()));
+        }
         if let Some(usual) = self.usual_size_if_shrunk() {
             self.add_warning(format!(
                 "the data shrank to {} from the usual {}; check whether something is missing while older archives \

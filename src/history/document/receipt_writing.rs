@@ -5,12 +5,18 @@
 use std::borrow::Cow;
 
 use jiff::Timestamp;
+use veritar_core::escaped;
 use veritar_io::ObjectLock;
 
 use super::{LockInfo, Receipt, VerifiedBytes};
+use crate::baseline::{Baseline, ItemChoices, Loss, Sighting};
+use crate::census::Census;
 
 /// The maximum size of a receipt. It is far more than a report with many findings needs.
 pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
+
+/// A receipt warns about at most this many losses. Its baseline lists all.
+const MAX_LOSS_WARNINGS: usize = 10;
 
 /// The warning that takes the place of a report that does not fit into the receipt.
 pub(super) const REPORT_OMITTED: &str = "the verification report was omitted because it is too large";
@@ -39,6 +45,41 @@ impl Receipt {
         short.report = None;
         short.warnings.push(REPORT_OMITTED.to_owned());
         serialize(&short)
+    }
+
+    /// Compares the `census` of the archive with the `baseline` of the earlier backups, and warns about each loss.
+    pub fn compare(
+        &mut self,
+        mut baseline: Baseline,
+        census: Option<&Census>,
+        is_encrypted: bool,
+        choices: &ItemChoices,
+    ) {
+        if is_encrypted || census.is_some_and(|census| census.is_confidential) {
+            baseline.seal(&blake3::hash(format!("{} {}", self.secret_id(), self.created).as_bytes()).to_hex());
+        }
+        if let Some(census) = census {
+            baseline.add(
+                census,
+                Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created },
+                choices,
+            );
+        }
+        self.warnings.extend(baseline.reported().take(MAX_LOSS_WARNINGS).map(Loss::warning));
+        if let Some(oldest) = baseline.next_to_release() {
+            self.add_warning(format!(
+                "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
+                 `veritar series --hold` if you need it",
+                escaped(oldest.archive.as_bytes())
+            ));
+        }
+        self.baseline = Some(baseline);
+    }
+
+    /// Whether this backup lacks an item that the `older` one may be the last to have.
+    pub fn lacks_item_of(&self, older: &Self) -> bool {
+        let mut losses = self.baseline.iter().flat_map(|baseline| &baseline.losses);
+        losses.any(|loss| loss.is_protected && older.sequence <= loss.last.sequence)
     }
 
     /// Records a fact about the backup, such as its host.

@@ -16,6 +16,9 @@ use serde::{Deserialize, Serialize};
 const ARCHIVED: u8 = b'Y';
 const UNCHANGED: u8 = b'N';
 
+/// No file system allows longer names.
+const MAX_NAME_BYTES: usize = 1024;
+
 /// The files in the directory listings of an archive.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -107,27 +110,30 @@ pub struct ListingReader {
     unchanged: Buckets,
     /// The letter of the entry whose name is being read.
     letter: Option<u8>,
-    name: blake3::Hasher,
+    name: Vec<u8>,
 }
 
 impl ListingReader {
     /// Reads the next bytes. Each entry is a letter, a name and a NUL.
-    pub fn feed(&mut self, bytes: &[u8]) {
+    pub fn feed(&mut self, bytes: &[u8], mut on_unchanged: impl FnMut(&[u8])) {
         for piece in bytes.split_inclusive(|byte| *byte == 0) {
             let mut name = piece;
             if self.letter.is_none() {
                 self.letter = name.split_off_first().copied();
             }
-            self.name.update(name);
+            self.name.extend(name.iter().take_while(|byte| **byte != 0).take(MAX_NAME_BYTES - self.name.len()));
             if piece.ends_with(&[0]) {
+                if self.letter == Some(UNCHANGED) {
+                    on_unchanged(&self.name);
+                }
                 self.end_entry();
             }
         }
     }
 
     fn end_entry(&mut self) {
-        let name = self.name.finalize();
-        self.name.reset();
+        let name = blake3::hash(&self.name);
+        self.name.clear();
         match self.letter.take() {
             Some(ARCHIVED) => self.counts.archived += 1,
             Some(UNCHANGED) => {

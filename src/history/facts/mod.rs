@@ -5,9 +5,12 @@
 mod listing;
 mod signs;
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+
+use crate::census::Census;
 
 pub use listing::{Listing, ListingReader};
 pub(crate) use signs::{LossSign, is_about_emptiness};
@@ -22,6 +25,12 @@ pub struct Facts {
     /// The files that the directories had, if the archive was written by `tar --listed-incremental`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listing: Option<Box<Listing>>,
+    /// The totals for its main directories, databases and tables. A receipt has them in its `baseline` instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub census: Option<Box<Census>>,
+    /// How much of the content is in caches, logs, sessions and queues.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volatile_bytes: Option<u64>,
     /// The signs that data is missing or damaged.
     #[serde(skip_serializing_if = "LossSigns::is_empty")]
     pub losses: LossSigns,

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::fields::{Field, FieldKind};
 use super::reading::{CLOCKS, DATES, Reading, Stamp, Unit, date_at};
 use super::rhythm::{BETWEEN_RUNS, DAY, HOUR, MINUTE, Rhythm, TOGETHER, median, most};
+use crate::fields::{Field, FieldKind};
 
 /// No time zone is further from UTC than this.
 pub(super) const MAX_ZONE_OFFSET: i64 = 14 * HOUR;

@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use veritar_core::base_name_str;
 
 use super::dating::{self, Sample};
-use super::fields::{FieldKind, SplitPath};
 use super::input::{BackupFile, Grouping, intended_path};
 use super::ordering::{DatedBackup, oldest_first};
 use super::reading::Stamp;
 use super::rhythm::{DAY, Rhythm, TOGETHER};
 use super::sources::{self, Candidate};
 use super::{naming, random_words};
+use crate::fields::{Field, FieldKind, SplitPath};
 
 /// The successive backups of one source.
 #[derive(Debug, Clone)]
@@ -150,7 +151,14 @@ impl<'a> NamedFile<'a> {
             Some(stamp) => written.filter(|time| stamp.allows(*time)).unwrap_or(stamp.start),
             None => written.unwrap_or(latest),
         };
+        let date = stamp.as_ref().and_then(|stamp| self.split.fields.get(stamp.fields.clone())).unwrap_or_default();
+        let is_in_stem = |field: &Field<'_>| {
+            let before = base_name_str(self.file.path.get(..field.start).unwrap_or_default());
+            field.is_in_file_name && ![".tar", "gz."].iter().any(|suffix| before.contains(suffix))
+        };
         Candidate {
+            date_start: date.first().map(|field| field.start),
+            has_dated_name: date.last().is_some_and(is_in_stem),
             index: self.index,
             moment,
             is_dated_by_member: may_be_copies && stamp.is_none() && stated.is_none(),

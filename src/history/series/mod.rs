@@ -7,7 +7,6 @@
 //! rules take precedence.
 
 mod dating;
-mod fields;
 mod grouping;
 mod input;
 mod naming;
@@ -21,7 +20,6 @@ mod sources;
 mod strays;
 mod time;
 
-pub use fields::Level;
 pub use grouping::{BackupSeries, words_of};
 pub use input::{BackupFile, GroupRule, Grouping, final_path, intended_path, name_before_rejection};
 pub use naming::{had_series_name, short_name, split_suffix};
@@ -74,6 +72,12 @@ mod tests {
             ("10001234/shop.tar", "10001235/shop.tar", false),
             ("vm-101-2026-12-20/disk.tar", "vm-101-2026-12-21/disk.tar", true),
             ("1795143600_2026_11_20_17.1.0_gitlab_backup.tar", "1797908400_2026_12_22_17.10.1_gitlab_backup.tar", true),
+            ("shop-2026-12-20.tar", "shop.tar", false),
+            ("shop-2026-12-20.tgz", "shop-2026-12-21.bak", false),
+            ("shop-2026-12-20.tgz", "shop-2026-12-21.gpg", false),
+            ("april/home-2026-12-20.tar", "jan/home-2026-12-21.tar", false),
+            ("3f9a01c2b71e-2026-12-10.tar", "0c44e8a955d0-2026-12-21.tar", false),
+            ("blog-2026-12-20-3f9a01c2b71e.tar", "blog-2026-12-21-0c44e8a955d0.tar", true),
             ("berlin/shop.tar", "paris/shop.tar", false),
             // Numbers that are no dates are those of machines, customers and ports.
             ("vm-101.tar", "vm-102.tar", false),

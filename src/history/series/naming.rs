@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use veritar_core::base_name_str;
 
-use super::fields::SplitPath;
 use super::released_names::released_key;
 use super::sources::{Candidate, Role};
+use crate::fields::SplitPath;
 
 pub(super) struct Keys {
     pub(super) usual: String,

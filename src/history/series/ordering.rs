@@ -4,12 +4,12 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use veritar_core::{base_name_str, parent_path_str};
 
-use super::fields::Level;
 use super::input::BackupFile;
 use super::rhythm::{Rhythm, TOGETHER};
 use super::sources::Candidate;
 use super::time::NameClock;
 use crate::backup_time::{BackupTime, TimeSource};
+use crate::fields::Level;
 use crate::order::{SeriesPosition, in_order, plausible_times};
 
 /// A file in its series.

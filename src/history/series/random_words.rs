@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::fields::{SplitPath, has_date, is_digits, pieces, runs};
+use crate::fields::{SplitPath, has_date, is_digits, pieces, runs};
 
 const MIN_CHARS: usize = 5;
 const MAX_DIRECTORIES: usize = 3;

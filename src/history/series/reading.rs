@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use jiff::civil::{Date, ISOWeekDate, Weekday};
 use jiff::tz::TimeZone;
 
-use super::fields::{Field, FieldKind};
 use super::rhythm::{DAY, HOUR, MINUTE};
+use crate::fields::{Field, FieldKind};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unit {

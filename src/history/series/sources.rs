@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::dating::MAX_ZONE_OFFSET;
-use super::fields::{Field, FieldKind, Level};
 use super::reading::{Stamp, date_at};
 use super::rhythm::{BETWEEN_RUNS, DAY, HOUR, Rhythm, TOGETHER, most};
+use crate::fields::{Field, FieldKind, Level};
 
 /// The times of numbered files show a counter only if there are at least this many files.
 const MIN_COUNTED_FILES: usize = 3;
@@ -40,6 +40,10 @@ pub(super) enum Role {
 pub(super) struct Candidate<'a> {
     pub(super) index: usize,
     pub(super) stamp: Option<Stamp>,
+    /// The offset of the date in the path.
+    pub(super) date_start: Option<usize>,
+    /// Whether the file name has a date before its suffixes.
+    pub(super) has_dated_name: bool,
     /// The best estimate of its time, in seconds since 1970.
     pub(super) moment: i64,
     /// Whether only the newest member gives that estimate.
@@ -96,6 +100,13 @@ pub(super) fn slots<'a>(path: &'a str, fields: &[Field<'a>], stamp: Option<&Stam
                 || (field.text.len() == "0500".len() && field.text.starts_with('0') && field.text.ends_with("00")));
         let role = match field.kind {
             FieldKind::Number if is_zone => Role::Cycle,
+            FieldKind::Number
+                if stamp.is_some()
+                    && path.get(..field.start).is_some_and(|before| before.ends_with("-v"))
+                    && field.text.len() > 2 =>
+            {
+                Role::Version
+            }
             FieldKind::Number | FieldKind::Id => Role::Value,
             FieldKind::Rotation | FieldKind::Month(_) | FieldKind::TimeWord => Role::Cycle,
             FieldKind::Tier => Role::Tier,
@@ -116,7 +127,9 @@ pub(super) fn slots<'a>(path: &'a str, fields: &[Field<'a>], stamp: Option<&Stam
 /// Returns the files of each source.
 pub(super) fn divide(mut files: Vec<Candidate<'_>>) -> Vec<Vec<Candidate<'_>>> {
     files.sort_by_key(|file| file.moment);
-    let mut undivided = vec![files];
+    // A `shop.tar` among dated archives is a copy that someone has made, and not the next backup.
+    let (dated, undated): (Vec<_>, Vec<_>) = files.into_iter().partition(|file| file.has_dated_name);
+    let mut undivided = vec![dated, undated];
     let mut sources = Vec::new();
     while let Some(files) = undivided.pop() {
         let Some(slot) = source_slot(&files) else {
@@ -175,13 +188,32 @@ impl<'c> Column<'c> {
         most(self.files.iter().map(|file| file.stamp.is_some()))
     }
 
+    /// Names usually say first what was backed up, and then when.
+    fn precedes_date(&self) -> bool {
+        most(self.files.iter().filter_map(|file| Some(file.field(self.slot)?.start < file.date_start?)))
+    }
+
+    /// Whether a word such as `april` is not the month of its file.
+    fn has_foreign_month(&self) -> bool {
+        self.files.iter().any(|file| match (file.field(self.slot).map(|field| field.kind), &file.stamp) {
+            (Some(FieldKind::Month(month)), Some(stamp)) => ![-DAY, DAY]
+                .into_iter()
+                .filter_map(|shift| date_at(stamp.start + shift))
+                .any(|date| date.month().unsigned_abs() == month),
+            _ => false,
+        })
+    }
+
     fn identifies_source(&self) -> bool {
         let has_increments = || self.files.iter().any(|file| file.level() == Some(Level::Incremental));
         match self.slot.role {
             Role::Tier => false,
-            Role::Level => !has_increments() && self.shared_runs(BETWEEN_RUNS) > 0,
+            Role::Level => {
+                let are_separate_periods = self.runs().all(|runs| runs > 1) && !self.overlaps();
+                !has_increments() && (self.shared_runs(BETWEEN_RUNS) > 0 || are_separate_periods)
+            }
             // A host may be called `sun` or `mars`.
-            Role::Cycle => self.is_dated() && self.has_foreign_cycle(),
+            Role::Cycle => self.is_dated() && (self.has_foreign_cycle() || self.has_foreign_month()),
             Role::Version if self.is_dated() => self.overlaps() && (self.recurs() || self.rhythm.span() < BETWEEN_RUNS),
             Role::Version if self.recurs() => self.overlaps(),
             _ if self.follows_calendar() || self.is_bare_counter() => false,
@@ -250,7 +282,9 @@ impl<'c> Column<'c> {
     fn is_handed_over(&self) -> bool {
         let longest_gap = self.by_value.values().flat_map(Rhythm::gaps).max().unwrap_or(0);
         let is_seamless = self.handovers().iter().all(|pause| (1..longest_gap * 3 / 2).contains(pause));
-        is_seamless && (self.by_value.len() > 2 || self.fields().all(|field| field.kind == FieldKind::Id))
+        is_seamless
+            && !self.precedes_date()
+            && (self.by_value.len() > 2 || self.fields().all(|field| field.kind == FieldKind::Id))
     }
 
     /// Whether the values are the hours of a job that runs around the clock.
@@ -325,6 +359,9 @@ impl<'c> Column<'c> {
         }));
         let has_enough = self.by_value.len() >= MIN_COUNTED_FILES;
         let has_more_than_enough = self.by_value.len() > MIN_COUNTED_FILES;
+        if self.precedes_date() {
+            return is_random && is_regular && has_more_than_enough;
+        }
         if is_random {
             return (are_apart(BETWEEN_RUNS) && (has_enough || self.is_dated()))
                 || (is_regular && has_more_than_enough);

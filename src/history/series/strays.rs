@@ -9,6 +9,7 @@ use super::grouping::words_of;
 use super::input::BackupFile;
 use super::rhythm::{BETWEEN_RUNS, DAY, Rhythm};
 use crate::backup_time::BackupTime;
+use crate::fields::TAR_WORD;
 
 const MIN_FILES: usize = 3;
 
@@ -20,8 +21,8 @@ const MAX_QUIET_AGE: i64 = 2 * DAY;
 pub struct Strays {
     /// The indexes of the files, oldest first.
     pub indexes: Vec<usize>,
-    /// The value of `--group` that would make them one series.
-    pub rule: String,
+    /// The value of `--group` that would make them one series, unless most of them come from one run.
+    pub rule: Option<String>,
 }
 
 /// Looks for strays among `singles`, each of which is the only backup of its series.
@@ -48,9 +49,15 @@ pub fn strays(singles: &[(BackupFile<'_>, BackupTime)], now: Timestamp) -> Vec<S
                 && is_old(members.first())
                 && (members.is_regular() || is_counted(similar().map(|(file, _)| file))));
         if has_several_days || may_have_stopped {
-            let name = start.rsplit([' ', '/']).find(|word| !word.is_empty()).unwrap_or("backup");
+            let name = start.rsplit([' ', '/']).find(|word| !["", TAR_WORD].contains(word)).unwrap_or("backup");
             let paths: Vec<&str> = similar().map(|(file, _)| file.path).collect();
-            found.push(Strays { rule: format!("{name}={}", common_pattern(&paths)), indexes });
+            let has_separate_runs = members.is_regular()
+                || times.is_regular()
+                || members.runs(BETWEEN_RUNS).max(times.runs(BETWEEN_RUNS)) * 4 > paths.len() * 3;
+            found.push(Strays {
+                rule: has_separate_runs.then(|| format!("{name}={}", common_pattern(&paths))),
+                indexes,
+            });
         }
     }
     found

@@ -4,10 +4,10 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::dating::{self, Sample};
-use super::fields::SplitPath;
 use super::reading::Stamp;
 use super::rhythm::{DAY, HOUR, MINUTE, Rhythm, TOGETHER, median, most};
 use crate::backup_time::{BackupTime, TimeSource};
+use crate::fields::SplitPath;
 
 /// The offsets of time zones are multiples of this.
 const ZONE_STEP: i64 = 15 * MINUTE;

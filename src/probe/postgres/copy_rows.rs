@@ -83,6 +83,10 @@ impl CopyRows {
         (self.end_lines > 1).then(|| self.rows.saturating_add(1))
     }
 
+    pub(super) fn count(&self) -> u64 {
+        self.rows
+    }
+
     /// The first row with a wrong number of columns.
     pub(crate) fn wrong(&self) -> Option<WrongRow> {
         self.wrong

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use memchr::memmem;
 use veritar_core::code::{self, Severity};
-use veritar_core::{escaped_short, to_u64, to_usize};
+use veritar_core::{TableSize, TableSizes, escaped_short, to_u64, to_usize};
 use veritar_envelope::LineEndingCounts;
 
 use super::dump_head::{DumpHeader, FORMAT_CUSTOM, Fields, TocEntry};
@@ -75,6 +75,7 @@ enum State {
 
 /// A data block that the table of contents announces.
 struct ExpectedBlock {
+    table: Option<Box<TableSize>>,
     name: String,
     /// The position of the block, or `None` if pg_dump could not fill it in.
     offset: Option<u64>,
@@ -104,6 +105,8 @@ struct CustomDumpProbe {
     /// The name of the current block, for messages.
     block_name: String,
     block_offset: u64,
+    block_table: Option<Box<TableSize>>,
+    tables: TableSizes,
     is_in_large_objects: bool,
     decoder: RowsDecoder,
     rows: RowsProbe,
@@ -179,6 +182,7 @@ impl CustomDumpProbe {
             self.result.add_fault(&code::POSTGRES_BLOCK, end, message);
         }
         self.restored.report(&mut self.result);
+        self.result.tables = Some(Box::new(self.tables));
         self.result.add_fact("data-blocks", self.blocks.to_string());
         self.result
     }
@@ -316,7 +320,11 @@ impl CustomDumpProbe {
             // The offset is little-endian, and the header states its width.
             let offset = offset.iter().rev().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
             let name = format!("{} {}", escaped_short(entry.kind), escaped_short(entry.tag));
-            let data = ExpectedBlock { name, offset: (offset_state == OFFSET_SET).then_some(offset) };
+            let data = ExpectedBlock {
+                table: entry.table().map(Box::new),
+                name,
+                offset: (offset_state == OFFSET_SET).then_some(offset),
+            };
             self.missing_blocks.insert(u32::try_from(entry.number).ok()?, data);
         }
         self.state = match left.saturating_sub(1) {
@@ -357,6 +365,7 @@ impl CustomDumpProbe {
         };
 
         self.block_name = data.name;
+        self.block_table = data.table;
         self.block_offset = self.offset;
         self.blocks = self.blocks.saturating_add(1);
         self.is_in_large_objects = kind == LARGE_OBJECTS_BLOCK;
@@ -379,6 +388,13 @@ impl CustomDumpProbe {
     fn end_rows(&mut self) {
         self.state = State::AwaitingBlock;
         self.restored.has_rows |= self.rows.has_rows();
+        if let Some(table) = self.block_table.take() {
+            self.tables.add(TableSize {
+                rows: self.rows.count(),
+                bytes: self.offset.saturating_sub(self.block_offset),
+                ..*table
+            });
+        }
         let problem = match self.utf8.as_ref().and_then(Utf8Check::invalid) {
             Some(at) => Some((&code::SQL_NOT_TEXT, format!("byte {at} of its rows is not valid UTF-8"))),
             None => self.rows.problem(),

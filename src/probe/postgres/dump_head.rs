@@ -3,6 +3,8 @@
 //!
 //! Every parsing function here returns `None` if the input ends too early.
 
+use veritar_core::TableSize;
+
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
 use crate::sql_dump::ShellCommands;
@@ -106,6 +108,11 @@ pub(super) struct TocEntry<'b> {
 }
 
 impl<'b> TocEntry<'b> {
+    /// Returns the table whose rows the entry stands for.
+    pub(super) fn table(&self) -> Option<TableSize> {
+        (self.kind == b"TABLE DATA").then(|| TableSize::named(self.schema, self.tag))
+    }
+
     pub(super) fn read(fields: &mut Fields<'b>, version: u8) -> Option<Self> {
         let number = fields.number()?;
         let has_data = fields.number()? != 0;

@@ -30,7 +30,7 @@ const EMPTY_FILES: [(&[u8], u64); 4] = [(b".dat", 5), (b".dat.gz", 25), (b".dat.
 
 /// Tells from the size of a table's data file whether the table has rows. Returns `None` if `name` is not the name of
 /// such a file.
-pub(crate) fn has_rows(name: &[u8], size: u64) -> Option<bool> {
+pub fn has_rows(name: &[u8], size: u64) -> Option<bool> {
     let digits = name.iter().take_while(|byte| byte.is_ascii_digit()).count();
     if digits == 0 {
         return None;
@@ -78,6 +78,11 @@ impl RowsProbe {
     /// Whether there is anything before the line that ends the rows.
     pub(super) fn has_rows(&self) -> bool {
         self.bytes >= to_u64(COPY_END.len())
+    }
+
+    /// Returns the number of rows, unless they are `INSERT` statements.
+    pub(super) fn count(&self) -> Option<u64> {
+        if self.has_rows() { (!self.start.starts_with(INSERT_START)).then(|| self.rows.count()) } else { Some(0) }
     }
 
     /// The fault in the rows, if there is one. Call it after the last row.

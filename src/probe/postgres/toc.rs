@@ -7,7 +7,7 @@
 
 use std::borrow::Cow;
 
-use veritar_core::{base_name, code};
+use veritar_core::{TableSize, TableSizes, base_name, code};
 
 use super::dump_head::{DumpHeader, FORMAT_TAR, Fields, TocEntry};
 use crate::checksums::{ChecksumList, FileTable};
@@ -46,6 +46,7 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
         Ok(toc) => {
             toc.header.add_facts(result);
             toc.restored.report(result);
+            result.tables = Some(Box::new(toc.tables));
             toc.shell_commands.report(result);
             result.add_fact("data-files", toc.files.len().to_string());
             let list = ChecksumList { is_ordered: true, ..required_files(directory, toc.files) };
@@ -91,6 +92,7 @@ struct Toc<'t> {
     header: DumpHeader<'t>,
     files: Vec<Cow<'t, [u8]>>,
     restored: DumpObjects,
+    tables: TableSizes,
     shell_commands: ShellCommands,
 }
 
@@ -103,6 +105,7 @@ impl<'t> Toc<'t> {
             Err(problem) => return Some(Err(problem)),
         };
         let mut files = Vec::new();
+        let mut tables = TableSizes::default();
         let mut restored = DumpObjects::default();
         let mut shell_commands = ShellCommands::default();
         for _ in 0..header.entries {
@@ -112,6 +115,9 @@ impl<'t> Toc<'t> {
             // Assume that there are rows. The sizes of the data files later show whether that is true.
             restored.has_rows |= entry.kind == b"TABLE DATA";
             let file = fields.text()?.filter(|name| !name.is_empty());
+            if let Some(table) = entry.table() {
+                tables.add(TableSize { file: file.map(|name| String::from_utf8_lossy(name).into_owned()), ..table });
+            }
             // The entry for large objects names a file that does not exist. The dump has a `blobs….toc` instead, which
             // lists the files of the large objects.
             if entry.kind != b"BLOBS" {
@@ -122,6 +128,6 @@ impl<'t> Toc<'t> {
                 files.push(Cow::Owned(format!("blobs_{}.toc", entry.number).into_bytes()));
             }
         }
-        Some(Ok(Self { header, files, restored, shell_commands }))
+        Some(Ok(Self { header, files, restored, tables, shell_commands }))
     }
 }

@@ -16,6 +16,7 @@ use super::end_marker::EndMarker;
 use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
+use super::table_meter::TableMeter;
 use super::values::Flaw;
 use crate::restored::DumpObjects;
 use crate::result::ProbeResult;
@@ -67,6 +68,7 @@ pub(super) struct DumpContents {
     schema: Vec<u8>,
     rows: Option<u64>,
     characters: CharsetCheck,
+    pub(super) meter: TableMeter,
 }
 
 impl DumpContents {
@@ -95,6 +97,7 @@ impl DumpContents {
             schema: Vec::new(),
             rows: None,
             characters: CharsetCheck::default(),
+            meter: TableMeter::default(),
         }
     }
 
@@ -124,6 +127,7 @@ impl DumpContents {
 
     /// Adds a part of a dump by PostgreSQL or SQLite.
     pub(super) fn add_part(&mut self, part: &DumpPart<'_>, offset: u64) {
+        self.meter.add_part(part, offset);
         match part {
             DumpPart::Comment(text) if self.program != SqlProgram::Sqlite => {
                 self.add_postgres_comment(text.trim_ascii(), offset)
@@ -232,6 +236,7 @@ impl DumpContents {
         } else if let Some(name) = text.strip_prefix(b"connect ") {
             // A name that needs quotes comes as a connection string.
             let quoted = name.strip_prefix(b"-reuse-previous=on \"dbname='").and_then(|name| name.strip_suffix(b"'\""));
+            self.meter.select_database(quoted.unwrap_or(name));
             self.missing_database.take_if(|required| required.as_bytes() == quoted.unwrap_or(name));
             if self.program == SqlProgram::PgDump && !name.contains(&b' ') {
                 set_once(&mut self.database, name);
@@ -254,6 +259,7 @@ impl DumpContents {
             self.has_statement = true;
             return;
         }
+        self.meter.add_statement(line, offset);
         if let Some(text) = line.strip_prefix(b"--") {
             self.add_mysql_comment(text.trim_ascii(), offset);
         } else {

@@ -26,6 +26,7 @@ mod shell_commands;
 mod statements;
 mod stream_finder;
 mod syntax;
+mod table_meter;
 mod tokens;
 mod utf8;
 mod values;
@@ -335,6 +336,7 @@ impl Probe for SqlDumpProbe {
         }
 
         let cutoff = dump.finish_reading(&self.tail, &mut result);
+        result.tables = Some(Box::new(std::mem::take(&mut dump.contents.meter).finish(self.bytes)));
         let contents = &dump.contents;
         // NUL bytes and messages inside a dump break its structure, so the errors that follow from them are omitted.
         let is_explained =

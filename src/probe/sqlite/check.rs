@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::code::{self, Code};
-use veritar_core::{escaped_short, to_u64, to_usize};
+use veritar_core::{TableSize, TableSizes, escaped_short, to_u64, to_usize};
 
 use super::header::DatabaseHeader;
 use super::order::KeyOrder;
@@ -171,6 +171,7 @@ impl<'a> DatabaseCheck<'a> {
     /// Checks the tree of each table and index, and compares the size of each index with that of its table.
     fn check_schema_objects(&mut self, schema: &[&SchemaRow]) -> SchemaTotals {
         let mut totals = SchemaTotals { tables: Vec::new(), rows: 0, largest_root: 1, unknown_roots: 0 };
+        let mut sizes = TableSizes::default();
         let mut table_rows = BTreeMap::new();
         let mut full_indexes = Vec::new();
         for row in schema {
@@ -208,6 +209,7 @@ impl<'a> DatabaseCheck<'a> {
             }
             if is_table && !name.starts_with("sqlite_") {
                 totals.rows = totals.rows.saturating_add(tree.rows);
+                sizes.add(TableSize { rows: Some(tree.rows), ..TableSize::named(b"", name.as_bytes()) });
             }
         }
 
@@ -220,6 +222,8 @@ impl<'a> DatabaseCheck<'a> {
                 self.fault(&code::SQLITE_TREE, root, message);
             }
         }
+        sizes.is_incomplete |= totals.unknown_roots > 0 || totals.tables.contains(&None);
+        self.result.tables = Some(Box::new(sizes));
         totals
     }
 

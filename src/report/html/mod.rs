@@ -15,8 +15,13 @@ use crate::json;
 
 const TEMPLATE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("style.css");
-const SCRIPT: &str =
-    concat!(include_str!("script.js"), include_str!("time.js"), include_str!("rows.js"), "showReport();\n");
+const SCRIPT: &str = concat!(
+    include_str!("script.js"),
+    include_str!("time.js"),
+    include_str!("contents.js"),
+    include_str!("rows.js"),
+    "showReport();\n"
+);
 
 /// Every page begins with these lines. They must stay the same in all versions, so that old pages are recognised.
 const START: &str = "<!doctype html>\n<!-- Report by veritar; the next one may replace this file. -->\n";

@@ -13,7 +13,7 @@ const PARTS = {
 /** The look of each verdict, status and severity. */
 const STATES = {
   pass: "good", ready: "good", present: "good", included: "good", verified: "good",
-  fail: "bad", "not-ready": "bad", missing: "bad", stale: "bad", shrunk: "bad", damaged: "bad", failed: "bad", error: "bad",
+  fail: "bad", "not-ready": "bad", missing: "bad", stale: "bad", shrunk: "bad", incomplete: "bad", damaged: "bad", failed: "bad", error: "bad",
   inconclusive: "unsure", undecided: "unsure", unreadable: "unsure", unchecked: "unsure", absent: "unsure", warning: "unsure",
 };
 
@@ -162,7 +162,8 @@ function seriesGroup(series, read) {
   const row = (part, each, status = each?.verdict) => each && { ...each, part, status };
   // An archive can be intact although most of its data is missing.
   const hasShrunk = series.findings.some((finding) => finding.code === "audit/newest-shrunk" && finding.severity === "error");
-  const newest = row("Newest", named(series.newest), hasShrunk ? "shrunk" : undefined);
+  const isIncomplete = named(series.newest)?.verdict === "pass" && series.lost_items?.some((loss) => loss.severe);
+  const newest = row("Newest", named(series.newest), hasShrunk ? "shrunk" : isIncomplete ? "incomplete" : undefined);
   const isFallback = toRestore.length > 0 && series.to_restore.at(-1) !== series.newest;
   return {
     title: `Series ${series.name}`,
@@ -174,6 +175,8 @@ function seriesGroup(series, read) {
     toRestore,
     losses: series.loss ? [series.loss] : [],
     history,
+    contents: series.contents,
+    lostItems: series.lost_items ?? [],
     steps: series.steps,
     findings: series.findings.map((finding) => ({ ...finding, series: series.name })),
   };
@@ -449,7 +452,7 @@ function groupSection(group, index, groups) {
     isSingle && archiveDetail(group.history[0]),
     group.isUncounted && element("p", { class: "quiet" }, prose("This series does not count for the verdict. `--all-series` includes it.")),
     report.sets && !group.isSeries && partTable("The newest backup of each part", group.parts),
-    group.isSeries && [group.parts.length > 0 && partTable("The newest backup", group.parts, "Backup"), timeLine(group)],
+    group.isSeries && [group.parts.length > 0 && partTable("The newest backup", group.parts, "Backup"), contentTable(group), timeLine(group)],
     group.earlier.length > 0 && element("section", {},
       element("h3", {}, "An earlier set that passed and can be restored instead"),
       partTable("The earlier set", group.earlier)),

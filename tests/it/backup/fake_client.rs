@@ -47,6 +47,7 @@ pub fn backup_options(folder: &Path) -> BackupOptions {
         name: None,
         encoding: ArchiveEncoding::default(),
         verify: options(1),
+        items: Default::default(),
         can_decrypt: true,
         read_back: true,
         object_lock: None,

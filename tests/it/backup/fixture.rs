@@ -141,6 +141,7 @@ impl Fixture {
             name: None,
             encoding: self.encoding.clone(),
             verify: options,
+            items: Default::default(),
             can_decrypt: true,
             read_back: true,
             object_lock: None,

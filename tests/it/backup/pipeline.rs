@@ -13,13 +13,13 @@ use veritar_backup::{
     PlannedStep, Product, ProductReport, Retention, SeipdVersion, TargetDirectory, back_up, preview,
 };
 use veritar_rule::{RuleSelection, parse_rules};
+use veritar_testkit::tarball::Tarball;
 use veritar_verify::Verdict;
 
 use super::encrypt::{by_certificates, new_certificate};
 use super::fake_client::file_names;
 use super::fixture::{NOW, error_text};
 use crate::support::secrets;
-use veritar_testkit::tarball::Tarball;
 
 pub const RULES: &str = "schema = 1\nid = \"mine\"\ntitle = \"mine\"\nproduct = \"product\"\n\
                      [[entry]]\nid = \"data\"\npath = \"data\"\nwhy = \"required\"\n";
@@ -92,6 +92,7 @@ pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
         name: Some(name.to_owned()),
         encoding: ArchiveEncoding::default(),
         verify,
+        items: Default::default(),
         can_decrypt: true,
         read_back: false,
         object_lock: None,

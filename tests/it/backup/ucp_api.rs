@@ -109,6 +109,7 @@ impl Setup {
             name: None,
             encoding: ArchiveEncoding::default(),
             verify: options(1),
+            items: Default::default(),
             can_decrypt: true,
             read_back: true,
             object_lock: None,

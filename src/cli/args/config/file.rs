@@ -71,7 +71,7 @@ impl ValueKind {
     pub(super) fn expected_if_invalid(&self, text: &str) -> Option<String> {
         let (is_valid, expected) = match self {
             Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, \"sha256,blake3\" or none".to_owned()),
-            Self::Files | Self::Directories | Self::Rules => (!text.is_empty(), "a name".to_owned()),
+            Self::Files | Self::Directories | Self::Items | Self::Rules => (!text.is_empty(), "a name".to_owned()),
             // A number without a unit is refused, because a reader of the file could not tell that it means days.
             Self::Duration => {
                 let has_unit = text.ends_with(char::is_alphabetic);

@@ -65,6 +65,8 @@ enum ValueKind {
     Flag,
     /// Series in the form `NAME=GLOB`.
     Groups,
+    /// The names of databases, tables or directories.
+    Items,
     Number(RangeInclusive<usize>),
     /// A percentage of the archive's size, or `none`.
     Redundancy,
@@ -77,12 +79,13 @@ enum ValueKind {
 impl ValueKind {
     /// Whether the key takes several values.
     fn is_list(&self) -> bool {
-        matches!(self, Self::Files | Self::Directories | Self::Groups | Self::Rules)
+        matches!(self, Self::Files | Self::Directories | Self::Groups | Self::Items | Self::Rules)
     }
 }
 
 /// All keys, in alphabetical order.
 const KEYS: &[Key] = &[
+    Key { name: "accept-loss", kind: ValueKind::Items, default: &[] },
     Key { name: "allow-unknown", kind: ValueKind::Flag, default: &["false"] },
     Key { name: "archive-hash", kind: ValueKind::Digests, default: &[] },
     Key { name: "fail-on", kind: ValueKind::Word(["error", "warning"]), default: &["error"] },
@@ -95,6 +98,7 @@ const KEYS: &[Key] = &[
     Key { name: "rules-path", kind: ValueKind::Directories, default: &[] },
     Key { name: "threads", kind: ValueKind::Number(options::THREADS), default: &[] },
     Key { name: "unlock-key-file", kind: ValueKind::Files, default: &[] },
+    Key { name: "watch-item", kind: ValueKind::Items, default: &[] },
 ];
 
 /// The variable that sets severities, as a comma-separated list of `CODE=SEVERITY`.

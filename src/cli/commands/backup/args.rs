@@ -19,7 +19,7 @@ use super::swarm::SwarmArgs;
 use super::ucp::UcpArgs;
 use super::ucp_api::UcpApiArgs;
 use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
-use crate::cli::args::{CheckArgs, ReportFormat, RunArgs, SecretArgs, values};
+use crate::cli::args::{CheckArgs, ItemArgs, ReportFormat, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = r"Examples:
@@ -203,6 +203,8 @@ pub(super) struct CommonArgs {
     pub(super) notify: NotifyArgs,
     #[command(flatten)]
     pub(super) checks: CheckArgs,
+    #[command(flatten)]
+    pub(super) items: ItemArgs,
     #[command(flatten)]
     pub(super) keys: SecretArgs,
     #[command(flatten)]

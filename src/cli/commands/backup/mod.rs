@@ -331,6 +331,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
         name: common.name.clone(),
         series: common.series().map(str::to_owned),
         plan_entry: None,
+        items: common.items.choices(),
         can_decrypt: secrets.has_passphrase || !secrets.known.secret_keys.is_empty(),
         encoding,
         verify,

@@ -141,7 +141,7 @@ impl Handling {
             "rules" => Self::File(NeededBy::Both),
             "sign_key" | "rehearsals" => Self::File(NeededBy::Merge),
             "format" | "max_rehearsal_age" | "no_steps" | "verbose" => Self::Merge,
-            "all_series" | "group" | "ignore_series" | "not_cluster" => Self::Merge,
+            "accept_loss" | "watch_item" | "all_series" | "group" | "ignore_series" | "not_cluster" => Self::Merge,
             "passphrase_fd" | "passphrase_command" | "passphrase_credential" => {
                 Self::Refuse("use --passphrase-file, which stores the file as a secret in the cluster")
             }

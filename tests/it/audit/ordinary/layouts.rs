@@ -86,7 +86,7 @@ fn similar_names_that_nothing_can_settle_get_a_warning_with_the_option() {
     let warning = shell.ok(&format!("{AUDIT} --quiet"));
     assert!(warning.contains("audit/ungrouped"), "{warning}");
     shell.write("settings.toml", b"group = ['site=site-*']");
-    for option in [warning.split('`').nth(1).unwrap(), "--config settings.toml"] {
+    for option in [warning.split('`').find(|quoted| quoted.starts_with("--group")).unwrap(), "--config settings.toml"] {
         let (exit, report) = audit(&shell, option);
         assert_eq!((exit, names(&report), codes(&report["series"][0])), (1, vec!["site"], vec!["audit/too-old"]));
     }

@@ -4,6 +4,7 @@ mod chains;
 mod histories;
 mod jobs;
 mod layouts;
+mod losses;
 mod model;
 mod schedules;
 mod steps;

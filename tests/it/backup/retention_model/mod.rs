@@ -71,8 +71,8 @@ fn a_backup_by_a_joined_machine_does_not_let_a_clone_replace_its_original() {
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
-    use Blindness::{Damage, DumpsInIncrements, Increments, Members, Origin, Secret, Size, Warnings};
-    for blindness in [Damage, Origin, Secret, Size, Warnings, Members, Increments, DumpsInIncrements] {
+    use Blindness::{Census, Damage, DumpsInIncrements, Increments, Members, Origin, Secret, Size, Warnings};
+    for blindness in [Census, Damage, Origin, Secret, Size, Warnings, Members, Increments, DumpsInIncrements] {
         assert!((0..10_000).any(|seed| play(seed, blindness).is_err()), "{blindness:?}");
     }
 }

@@ -16,6 +16,15 @@ pub fn check_deletion(deleted: &Archive, world: &World) -> Result<(), String> {
     if world.archives.iter().any(|other| is_intact(other) && other.predecessor.as_ref() == Some(&deleted.name)) {
         return Err(format!("{deleted:?} was deleted although an incremental archive needs it"));
     }
+    for tenant in &deleted.tenants {
+        if !world
+            .archives
+            .iter()
+            .any(|other| is_intact(other) && other.time > deleted.time && other.tenants.contains(tenant))
+        {
+            return Err(format!("{deleted:?} had the last copy of {tenant}"));
+        }
+    }
     let is_survivor = |other: &Archive| {
         let has_dump = deleted.dump != Dump::WithRows || other.dump == Dump::WithRows;
         let is_usable = is_intact(other) && other.predecessor.is_none() && has_dump;

@@ -1,7 +1,7 @@
 //! Plays events on a directory in memory. veritar joins the series, compares the secrets and plans the deletions as in
 //! a real run, and learns about an archive file only by asking for it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use jiff::Timestamp;
@@ -10,7 +10,9 @@ use veritar_backup::{
     ArchiveCondition, EarlierArchives, History, Inventory, Opening, Retention, StoredArchive, compare_secrets,
     join_series, plan_deletions,
 };
+use veritar_core::{TableSize, TableSizes};
 use veritar_history::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
+use veritar_history::{Baseline, Census, CensusTaker, DatabaseSize, ItemChoices};
 
 use super::oracle::check_deletion;
 use super::world::{Archive, Dump, Event, HOUR, Host, World};
@@ -30,6 +32,7 @@ pub enum Blindness {
     Increments,
     /// The receipts of incremental archives list no dumps.
     DumpsInIncrements,
+    Census,
 }
 
 pub struct Site {
@@ -38,12 +41,22 @@ pub struct Site {
     pub deletions: usize,
     pub warnings: Vec<String>,
     history: History,
+    /// The complete baseline in the receipt of each archive.
+    baselines: BTreeMap<String, Baseline>,
     blindness: Blindness,
 }
 
 impl Site {
     pub fn new(policy: Retention, blindness: Blindness) -> Self {
-        Self { world: World::new(), policy, deletions: 0, warnings: Vec::new(), history: History::default(), blindness }
+        Self {
+            world: World::new(),
+            policy,
+            deletions: 0,
+            warnings: Vec::new(),
+            history: History::default(),
+            baselines: BTreeMap::new(),
+            blindness,
+        }
     }
 
     /// Plays an event. The error describes a deletion that the oracle forbids.
@@ -65,6 +78,7 @@ impl Site {
                 }
                 return self.publish(receipt, archive);
             }
+            Event::ToggleTenant(tenant) => world.host(0).tenants = &world.host(0).tenants ^ &BTreeSet::from([tenant]),
             Event::WriteDump(dump) => world.host(0).dump = dump,
             Event::BackupOnFullDisk { host, succeeds } => {
                 let (receipt, archive) = self.start_backup(host, 24);
@@ -133,7 +147,16 @@ impl Site {
         receipt.secret = Some(comparison.secret);
         self.warnings.extend(receipt.warnings.drain(..).chain(comparison.changed_since));
 
+        if self.blindness != Blindness::Census {
+            let baseline =
+                series.receipts.iter().rev().find_map(|earlier| self.baselines.get(&earlier.archive)).cloned();
+            receipt.compare(baseline.unwrap_or_default(), Some(&census(&host)), true, &ItemChoices::default());
+            self.baselines.extend(receipt.baseline.clone().map(|baseline| (receipt.archive.clone(), baseline)));
+            self.warnings.append(&mut receipt.warnings);
+        }
+
         let archive = Archive {
+            tenants: host.tenants,
             name: receipt.archive.clone(),
             host: index,
             host_name: host.name,
@@ -261,6 +284,21 @@ impl Site {
     fn position_of(&self, name: &str) -> usize {
         self.world.archives.iter().position(|archive| archive.name == name).unwrap()
     }
+}
+
+/// All tenants have the same table but not the same size.
+fn census(host: &Host) -> Census {
+    let tables = TableSizes {
+        listed: vec![TableSize { rows: Some(9), ..TableSize::named(b"", b"pages") }],
+        is_incomplete: false,
+    };
+    let mut taker = CensusTaker::default();
+    for tenant in &host.tenants {
+        let bytes = if tenant.contains('1') { 8192 } else { 81920 };
+        let (database, _) = DatabaseSize { tables: &tables, bytes, is_live_file: true }.census();
+        taker.add_content(tenant.as_bytes(), 0, &database, [0, bytes]);
+    }
+    taker.finish().0
 }
 
 /// The archive files, as a backup with `passphrase` finds them.

@@ -7,6 +7,8 @@ use veritar_backup::Retention;
 
 pub const HOUR: i64 = 3600;
 
+const TENANTS: [&str; 2] = ["tenant_1.db", "tenant_2.db"];
+
 /// 2026-01-01.
 const START: i64 = 1_767_225_600;
 
@@ -22,6 +24,8 @@ pub enum Event {
     IncrementalBackup,
     /// The second dump of the first host changes. Its other dump is always there.
     WriteDump(Dump),
+    /// A database of the first host is dropped or comes back. Only the census shows it.
+    ToggleTenant(&'static str),
     /// The disk is full, so the backup makes room first. Then it succeeds or fails.
     BackupOnFullDisk {
         host: usize,
@@ -89,6 +93,7 @@ pub enum Dump {
 
 #[derive(Debug, Clone)]
 pub struct Host {
+    pub tenants: BTreeSet<&'static str>,
     pub dump: Dump,
     /// The name of the host's last archive, and the state of the dump at that time.
     pub last_backup: Option<(String, Dump)>,
@@ -104,6 +109,7 @@ pub struct Host {
 
 #[derive(Debug, Clone)]
 pub struct Archive {
+    pub tenants: BTreeSet<&'static str>,
     pub name: String,
     /// The index of the host whose data it holds.
     pub host: usize,
@@ -142,6 +148,7 @@ pub struct World {
 impl World {
     pub fn new() -> Self {
         let host = Host {
+            tenants: TENANTS.into(),
             dump: Dump::Absent,
             last_backup: None,
             machine_id: 0,
@@ -207,7 +214,8 @@ impl Random {
     pub fn event(&mut self) -> Event {
         // The newest archives are the usual witnesses, so incidents hit them most often.
         let (host, archive) = (self.below(6), [0, 0, 0, 1, 2, 3][self.below(6)]);
-        match self.below(43) {
+        match self.below(46) {
+            43.. => Event::ToggleTenant(TENANTS[self.below(2)]),
             0..=2 => Event::BackupOnFullDisk { host, succeeds: self.below(2) == 0 },
             3 => Event::FailedBackup { host },
             4..=5 => Event::Prune,

@@ -14,12 +14,15 @@ const MIN_ID_CHARS: usize = 6;
 /// A number that counts rotated files has at most this many digits.
 const MAX_ROTATION_DIGITS: usize = 3;
 
+/// The word that stands for all suffixes of tar.
+pub(crate) const TAR_WORD: &str = ".tar";
+
 /// The lengths of the groups in a UUID.
 const UUID_GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
 const UUID_CHARS: usize = 36;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum FieldKind {
+pub(crate) enum FieldKind {
     Number,
     /// The number in `shop.tar.1`, `daily.0` or `week.52`.
     Rotation,
@@ -43,28 +46,28 @@ pub enum Level {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Field<'a> {
-    pub(super) text: &'a str,
-    pub(super) kind: FieldKind,
+pub(crate) struct Field<'a> {
+    pub(crate) text: &'a str,
+    pub(crate) kind: FieldKind,
     /// The offset in the path.
-    pub(super) start: usize,
-    pub(super) words_before: u16,
+    pub(crate) start: usize,
+    pub(crate) words_before: u16,
     /// The character before the field, or a slash at the start of the path.
-    pub(super) preceded_by: char,
-    pub(super) is_in_file_name: bool,
+    pub(crate) preceded_by: char,
+    pub(crate) is_in_file_name: bool,
 }
 
 impl Field<'_> {
-    pub(super) fn range(&self) -> Range<usize> {
+    pub(crate) fn range(&self) -> Range<usize> {
         self.start..self.start + self.text.len()
     }
 
-    pub(super) fn is_numeric(&self) -> bool {
+    pub(crate) fn is_numeric(&self) -> bool {
         matches!(self.kind, FieldKind::Number | FieldKind::Rotation)
     }
 
     /// Whether the field continues a word, as in `web1`.
-    pub(super) fn is_attached(&self) -> bool {
+    pub(crate) fn is_attached(&self) -> bool {
         self.preceded_by.is_alphabetic()
     }
 }
@@ -106,21 +109,21 @@ fn meaning(word: &str) -> Option<Meaning> {
 
 /// A path as words and fields.
 #[derive(Default)]
-pub(super) struct SplitPath<'a> {
+pub(crate) struct SplitPath<'a> {
     /// The words, each followed by a space. A slash follows the words of a directory.
-    pub(super) words: String,
-    pub(super) fields: Vec<Field<'a>>,
+    pub(crate) words: String,
+    pub(crate) fields: Vec<Field<'a>>,
     /// Whether the file name, without its suffixes, has a word that is not generic.
-    pub(super) names_source: bool,
+    pub(crate) names_source: bool,
 }
 
 impl<'a> SplitPath<'a> {
-    pub(super) fn of(path: &'a str) -> Self {
+    pub(crate) fn of(path: &'a str) -> Self {
         Self::with_id(path, None)
     }
 
     /// Like [`Self::of`], but the letters and digits at the offset `id_start` are known to be an identifier.
-    pub(super) fn with_id(path: &'a str, id_start: Option<usize>) -> Self {
+    pub(crate) fn with_id(path: &'a str, id_start: Option<usize>) -> Self {
         let name_start = path.rfind('/').map_or(0, |slash| slash + 1);
         let mut splitter = Splitter { path, name_start, ..Splitter::default() };
         let mut end = 0;
@@ -178,8 +181,13 @@ impl<'a> Splitter<'a> {
     fn add_run(&mut self, start: usize, run: &'a str) {
         if self.is_suffix(start) {
             let suffix = meaning(run);
-            let is_layer = matches!(suffix, Some(Meaning::TarSuffix | Meaning::LayerSuffix));
-            self.is_after_tar |= matches!(suffix, Some(Meaning::TarSuffix));
+            // SQL Server writes `shop.bak`, whereas `shop.sql.bak` is the previous dump.
+            let is_layer = matches!(suffix, Some(Meaning::TarSuffix | Meaning::LayerSuffix))
+                && (run != "bak" || self.rotation_after.is_some());
+            if !self.is_after_tar && matches!(suffix, Some(Meaning::TarSuffix)) {
+                self.is_after_tar = true;
+                self.push_word(TAR_WORD);
+            }
             if is_layer || ["sql", "dump", "zip"].contains(&run) {
                 self.rotation_after = Some(start + run.len());
             }
@@ -252,7 +260,7 @@ impl<'a> Splitter<'a> {
 }
 
 /// Returns the runs of letters and digits in `text`, with their offsets. Everything outside ASCII counts as a letter.
-pub(super) fn runs(text: &str) -> impl Iterator<Item = (usize, &str)> {
+pub(crate) fn runs(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut next = 0;
     text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric()).filter_map(move |run| {
         let start = next;
@@ -262,30 +270,32 @@ pub(super) fn runs(text: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// Splits a run wherever letters and digits meet.
-pub(super) fn pieces(run: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn pieces(run: &str) -> impl Iterator<Item = &str> {
     let chunks = run.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
     chunks.filter_map(|piece| str::from_utf8(piece).ok())
 }
 
-pub(super) fn is_digits(text: &str) -> bool {
+pub(crate) fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// Whether a run can be a date or a time, like `21Dec2026`, or a word with a date, like `db20261221`.
-pub(super) fn has_date(run: &str) -> bool {
-    let is_date = |digits: &str| {
-        let has_month_at = |at: usize| digits.get(at..at + 2).is_some_and(|month| ("01"..="12").contains(&month));
-        match digits.len() {
-            6 => has_month_at(2) && digits < "32" && digits.get(4..) < Some("32"),
-            10 if ("14".."20").contains(&digits) => true,
-            8 | 10 | 12 | 14 => (digits.starts_with("20") && has_month_at(4)) || digits.get(4..6) == Some("20"),
-            _ => false,
-        }
-    };
+pub(crate) fn has_date(run: &str) -> bool {
     if pieces(run).all(|piece| is_digits(piece) || piece == "Z" || meaning(piece).is_some()) {
         return true;
     }
     pieces(run).count() == 2 && pieces(run).any(|piece| is_digits(piece) && is_date(piece))
+}
+
+/// Whether a number can be a date, with or without a time.
+pub(crate) fn is_date(digits: &str) -> bool {
+    let has_month_at = |at: usize| digits.get(at..at + 2).is_some_and(|month| ("01"..="12").contains(&month));
+    match digits.len() {
+        6 => has_month_at(2) && digits < "32" && digits.get(4..) < Some("32"),
+        10 if ("14".."20").contains(&digits) => true,
+        8 | 10 | 12 | 14 => (digits.starts_with("20") && has_month_at(4)) || digits.get(4..6) == Some("20"),
+        _ => false,
+    }
 }
 
 fn is_hexadecimal_id(run: &str) -> bool {

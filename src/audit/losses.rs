@@ -1,0 +1,81 @@
+//! Finds the databases, tables and directories that the newest backup of a series or a part has lost.
+
+use jiff::Timestamp;
+use veritar_core::code::Severity;
+use veritar_core::{Finding, to_u64};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{Baseline, Census, ItemChoices, Loss, Sighting};
+
+/// A report names at most this many losses of one series.
+pub(crate) const MAX_NAMED: usize = 10;
+
+/// Returns the census for a record index. Censuses are large, so an audit holds only one at a time.
+pub(crate) type Censuses<'a> = &'a dyn Fn(usize) -> Option<Census>;
+
+/// Compares the intact `backups`, which are record indexes with their times, oldest first. The last backup of each loss
+/// is named by its path.
+pub(crate) fn find(
+    backups: &[(usize, Option<Timestamp>)],
+    records: &[ArchiveRecord],
+    censuses: Censuses<'_>,
+    choices: &ItemChoices,
+) -> Vec<Loss> {
+    let with_records = || backups.iter().filter_map(|(index, time)| Some((*index, records.get(*index)?, *time)));
+    let mut recorded = with_records().next_back().and_then(|(_, newest, _)| newest.receipt.as_ref()?.baseline.clone());
+
+    let mut own = Baseline::default();
+    for (position, (index, record, time)) in with_records().filter(|_| backups.len() > 1).enumerate() {
+        let Some(census) = censuses(index) else { continue };
+        own.add(
+            &census,
+            Sighting { archive: record.source.clone(), sequence: to_u64(position), time: time.unwrap_or_default() },
+            choices,
+        );
+        recorded.iter_mut().for_each(|recorded| recorded.reveal(&census));
+    }
+    let Some(recorded) = recorded else { return own.reported().cloned().collect() };
+
+    // `veritar backup` has also seen the backups that retention has deleted, and knows which losses were accepted.
+    let mut losses: Vec<Loss> =
+        recorded.reported().filter(|loss| !recorded.is_named_in(&loss.name, &choices.accepted)).cloned().collect();
+    for loss in &mut losses {
+        if let Some((_, record, _)) = with_records().rfind(|(_, record, _)| record.file_name() == loss.last.archive) {
+            loss.last.archive.clone_from(&record.source);
+        }
+    }
+    let is_unknown_to_backup = |loss: &&Loss| {
+        loss.last.time.as_second() < recorded.since.as_second() || own.is_named_in(&loss.name, &choices.watched)
+    };
+    let further: Vec<Loss> = own
+        .reported()
+        .filter(is_unknown_to_backup)
+        .filter(|loss| losses.iter().all(|known| known.name != loss.name))
+        .cloned()
+        .collect();
+    losses.extend(further);
+    losses.sort_by_key(|loss| !loss.is_severe);
+    losses
+}
+
+/// Returns the findings that the archive `newest` lacks these items.
+pub(crate) fn findings(losses: &[Loss], newest: &str, records: &[ArchiveRecord]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for loss in losses.iter().take(MAX_NAMED) {
+        let mut finding =
+            loss.finding(newest).with_severity(if loss.is_severe { Severity::Error } else { Severity::Warning });
+        if last_archive(loss, records).is_none() {
+            let advice = "That archive is no longer here, so look for a copy. If the change is intended, add";
+            finding.fix = Some(format!("{advice} `{}`.", loss.option()));
+        }
+        findings.push(finding);
+    }
+    if let Some(last) = findings.last_mut().filter(|_| losses.len() > MAX_NAMED) {
+        last.message += &format!("; {} more items were lost", losses.len() - MAX_NAMED);
+    }
+    findings
+}
+
+/// Returns the last archive with the item, if it still exists.
+pub(crate) fn last_archive<'r>(loss: &Loss, records: &'r [ArchiveRecord]) -> Option<&'r ArchiveRecord> {
+    records.iter().find(|record| record.source == loss.last.archive && !record.is_deleted)
+}

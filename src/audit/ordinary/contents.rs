@@ -1,0 +1,86 @@
+//! Follows the main items of a series through its latest backups, for the JSON and HTML reports.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schema.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{Census, ChainLink, Item, ItemKind, Loss};
+
+use super::backup::{Backup, Condition};
+use crate::losses::{Censuses, MAX_NAMED};
+
+const MAX_BACKUPS: usize = 30;
+
+/// This many items of each kind are shown, apart from lost ones.
+const MAX_PER_KIND: usize = 4;
+
+/// The lost and the largest items of a series over time.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct SeriesContents {
+    /// The latest intact backups, oldest first.
+    archives: Vec<String>,
+    items: Vec<ItemHistory>,
+}
+
+/// One directory, inner archive, database or table.
+#[derive(Debug, Serialize, JsonSchema)]
+struct ItemHistory {
+    name: String,
+    kind: ItemKind,
+    /// `file`, `row` or `byte`.
+    unit: &'static str,
+    /// The amount in each of the archives, or `null` if it is unknown.
+    amounts: Vec<Option<u64>>,
+}
+
+/// Returns the intact backups whose censuses can be compared, up to the newest that exists.
+pub(super) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
+    // An archive that is only named like an incremental one does not say which files it leaves out.
+    let shows_all_files = |backup: &Backup| {
+        let facts = backup.record.and_then(|index| records.get(index)).map(ArchiveRecord::facts).unwrap_or_default();
+        !backup.is_incremental || facts.link == ChainLink::Incremental || facts.listing.is_some()
+    };
+    let mut intact: Vec<&Backup> =
+        backups.iter().filter(|backup| backup.condition == Condition::Intact && shows_all_files(backup)).collect();
+    while intact.pop_if(|backup| backup.is_deleted).is_some() {}
+    intact
+}
+
+pub(super) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {
+    let latest = backups.iter().skip(backups.len().saturating_sub(MAX_BACKUPS)).filter(|_| backups.len() > 1);
+    let (archives, censuses): (Vec<String>, Vec<Census>) =
+        latest.filter_map(|backup| Some((backup.path.clone(), censuses(backup.record?)?))).unzip();
+
+    let last_seen = |name: &String| censuses.iter().rev().find_map(|census| census.items.get_key_value(name));
+    let mut shown: Vec<(&String, &Item)> =
+        losses.iter().take(MAX_NAMED).filter_map(|loss| last_seen(&loss.name)).collect();
+    let mut largest: Vec<(&String, &Item)> =
+        censuses.last()?.items.iter().filter(|(_, item)| !item.is_volatile && item.amount() > 0).collect();
+    // Of `var`, `var/www` and `var/www/shop` with the same files, only the last is shown.
+    largest.sort_by_key(|(name, item)| (item.kind, Reverse((item.bytes, item.count, name.len()))));
+    largest.dedup_by(|(outer, one), (inner, other)| one == other && inner.starts_with(outer.as_str()));
+    let mut counts = BTreeMap::<ItemKind, usize>::new();
+    for (name, item) in largest {
+        let count = counts.entry(item.kind).or_default();
+        if *count < MAX_PER_KIND && shown.iter().all(|(other, _)| *other != name) {
+            *count += 1;
+            shown.push((name, item));
+        }
+    }
+
+    let history = |(name, item): (&String, &Item)| {
+        let is_in_bytes = item.kind == ItemKind::Database || item.count.is_none();
+        let amount = |census: &Census| match census.state_of(name, item)? {
+            state if state.amount() == 0 => Some(0),
+            state if is_in_bytes => Some(state.bytes),
+            state => state.count,
+        };
+        let unit = if is_in_bytes { "byte" } else { item.kind.unit() };
+        ItemHistory { name: name.clone(), kind: item.kind, unit, amounts: censuses.iter().map(amount).collect() }
+    };
+    Some(SeriesContents { archives, items: shown.into_iter().map(history).collect() })
+}

@@ -1,0 +1,243 @@
+//! Updates the baseline of a series with the census of its next backup.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::loss::{Loss, Sighting};
+use super::moves::{Move, Moves};
+use super::sealing::sealed;
+use super::tracked::{Absence, Tracked};
+use crate::census::{Census, Item, ItemKind, Rank, ancestors};
+
+/// Retention keeps at most this many archives for lost tables and directories.
+const MAX_PROTECTED_ARCHIVES: usize = 5;
+
+/// The baseline remembers at most this many items that are not in the latest census, apart from lost databases.
+const MAX_ABSENT_ITEMS: usize = 640;
+
+/// The user's decisions about items. A name also stands for all items below it.
+#[derive(Debug, Clone, Default)]
+pub struct ItemChoices {
+    /// The items whose loss is intended.
+    pub accepted: Vec<String>,
+    /// The items that are not volatile, whatever their names and their history suggest.
+    pub watched: Vec<String>,
+}
+
+/// What the backups of a series have contained so far.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Baseline {
+    /// The salt of the hashes that take the place of names, if an archive of the series is encrypted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    salt: Option<String>,
+    /// The time of the first backup that was compared (RFC 3339).
+    #[schemars(with = "String")]
+    pub since: Timestamp,
+    /// The number of backups that were compared.
+    backups: u64,
+    latest: Sighting,
+    /// The lost items, the most severe first. Those inside a lost item are left out, unless they are databases.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<Loss>,
+    /// All known items, by their paths.
+    items: BTreeMap<String, Tracked>,
+}
+
+impl Baseline {
+    /// Replaces all names with hashes, now and in later backups.
+    pub fn seal(&mut self, salt: &str) {
+        if self.salt.is_none() {
+            self.items =
+                std::mem::take(&mut self.items).into_iter().map(|(name, item)| (sealed(&name, salt), item)).collect();
+            self.salt = Some(salt.to_owned());
+            self.list_losses();
+        }
+    }
+
+    /// Gives the sealed losses their names, as far as `census` has them.
+    pub fn reveal(&mut self, census: &Census) {
+        let Some(salt) = self.salt.as_ref().filter(|_| self.losses.iter().any(|loss| loss.is_sealed)) else { return };
+        let names: BTreeMap<String, &String> = census.items.keys().map(|name| (sealed(name, salt), name)).collect();
+        for loss in self.losses.iter_mut().filter(|loss| loss.is_sealed) {
+            if let Some(name) = names.get(&loss.name) {
+                loss.name.clone_from(name);
+                loss.is_sealed = false;
+            }
+        }
+    }
+
+    /// Keeps only the losses, to save memory. No census can be added afterwards.
+    pub fn forget_items(&mut self) {
+        self.items.clear();
+    }
+
+    /// Returns the losses that are still reported.
+    pub fn reported(&self) -> impl Iterator<Item = &Loss> {
+        self.losses.iter().filter(|loss| loss.is_reported)
+    }
+
+    /// Returns the archive that retention gives up if another table or directory is lost.
+    pub fn next_to_release(&self) -> Option<&Sighting> {
+        let protected = self.losses.iter().filter(|loss| loss.is_protected && !loss.is_severe);
+        let archives: BTreeMap<u64, &Sighting> = protected.map(|loss| (loss.last.sequence, &loss.last)).collect();
+        archives.values().next().copied().filter(|_| archives.len() >= MAX_PROTECTED_ARCHIVES)
+    }
+
+    /// Whether one of `choices` names the item or one of its parents, in plain or in sealed form.
+    pub fn is_named_in(&self, name: &str, choices: &[String]) -> bool {
+        choices.iter().filter(|choice| !choice.is_empty()).any(|choice| {
+            let choice = if choice == "." { "" } else { choice.trim_start_matches("./").trim_matches('/') };
+            let sealed_choice = self.stored_name(choice);
+            ancestors(name).chain([name]).any(|path| path == choice || path == sealed_choice)
+        })
+    }
+
+    fn stored_name<'n>(&self, name: &'n str) -> Cow<'n, str> {
+        self.salt.as_ref().map_or(Cow::Borrowed(name), |salt| Cow::Owned(sealed(name, salt)))
+    }
+
+    /// Compares the census of the next intact backup with the baseline, and updates [`Self::losses`].
+    pub fn add(&mut self, census: &Census, backup: Sighting, choices: &ItemChoices) {
+        if census.version != Census::VERSION {
+            return;
+        }
+        let mut stored = Cow::Borrowed(census);
+        if self.salt.is_some() {
+            stored.to_mut().items =
+                census.items.iter().map(|(name, item)| (self.stored_name(name).into_owned(), *item)).collect();
+        }
+        if self.backups == 0 {
+            self.since = backup.time;
+        }
+        let previous = std::mem::replace(&mut self.latest, backup);
+        self.find_absences(&stored, &previous, choices);
+
+        let is_size_known = !census.is_incremental;
+        for (name, item) in census.items.iter().filter(|(_, item)| item.amount() > 0) {
+            let tracked = self.items.entry(self.stored_name(name).into_owned()).or_default();
+            if !tracked.is_lost() || !tracked.has_collapsed(item, is_size_known) {
+                // A database that is the whole backup matters, however small it is.
+                tracked.see(
+                    Item { is_minor: item.is_minor && !name.is_empty(), ..*item },
+                    Rank::of(name),
+                    is_size_known,
+                );
+            }
+        }
+        self.backups = self.backups.saturating_add(1);
+        self.list_losses();
+        self.forget_old_items();
+    }
+
+    fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
+        // In a backup of logs, nothing is volatile.
+        let is_all_volatile = self.items.values().all(|tracked| tracked.item.is_volatile);
+        let mut moves = Moves { before: &self.items, census, taken: BTreeSet::new() };
+        let mut changed = Vec::new();
+        for (name, tracked) in &self.items {
+            // A directory that takes the name of a database does not replace it.
+            let is_same_kind = |kind| {
+                kind != ItemKind::Unread && (kind == ItemKind::Database || tracked.item.kind != ItemKind::Database)
+            };
+            let now = census.items.get(name).filter(|now| is_same_kind(now.kind));
+            if now.is_some_and(|now| !tracked.has_collapsed(now, !census.is_incremental)) {
+                continue;
+            }
+            let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.rank);
+            let moved = if is_absent && tracked.absence.is_none() { moves.find(name, tracked) } else { None };
+            if moved == Some(Move::Certain) || self.is_named_in(name, &choices.accepted) {
+                changed.push((name.clone(), None));
+                continue;
+            }
+
+            let mut tracked = tracked.clone();
+            tracked.last.get_or_insert_with(|| previous.clone());
+            if is_absent || tracked.absence.is_some() {
+                let is_loss =
+                    tracked.is_expected(self.backups, is_all_volatile || self.is_named_in(name, &choices.watched));
+                let absence =
+                    tracked.absence.get_or_insert(Absence { since: self.latest.time, is_loss, ..Absence::default() });
+                absence.backups = absence.backups.saturating_add(1);
+                absence.has_rest = now.is_some();
+                tracked.item.is_minor |= moved == Some(Move::Possible);
+            }
+            changed.push((name.clone(), Some(tracked)));
+        }
+        for (name, tracked) in changed {
+            match tracked {
+                Some(tracked) => self.items.insert(name, tracked),
+                None => self.items.remove(&name),
+            };
+        }
+    }
+
+    fn list_losses(&mut self) {
+        let mut losses = Vec::new();
+        for (name, tracked) in self.items.iter().filter(|(_, tracked)| tracked.is_lost()) {
+            let covers = |parent: &Tracked| {
+                parent.is_lost() && parent.last == tracked.last && (parent.is_severe() || !tracked.is_severe())
+            };
+            let is_covered = ancestors(name)
+                .filter_map(|parent| self.items.get(parent))
+                .any(|parent| covers(parent) && !parent.is_only_thinned());
+            let is_explained = tracked.is_only_thinned()
+                && self.items.iter().any(|(other, inner)| {
+                    inner.is_lost()
+                        && inner.item.kind == ItemKind::Directory
+                        && ancestors(other).any(|parent| parent == name)
+                });
+            if !is_covered && !is_explained {
+                losses.push(self.loss(name, tracked));
+            }
+        }
+
+        let archives: BTreeSet<u64> =
+            losses.iter().filter(|loss| !loss.is_severe).map(|loss| loss.last.sequence).collect();
+        let oldest_protected = archives.into_iter().rev().take(MAX_PROTECTED_ARCHIVES).next_back().unwrap_or_default();
+        for loss in &mut losses {
+            loss.is_protected = loss.is_severe || loss.last.sequence >= oldest_protected;
+        }
+        losses.sort_by_key(|loss| Reverse((loss.is_severe, loss.last.sequence, loss.bytes)));
+        self.losses = losses;
+    }
+
+    fn loss(&self, name: &str, tracked: &Tracked) -> Loss {
+        Loss {
+            name: name.to_owned(),
+            is_sealed: self.salt.is_some(),
+            kind: tracked.item.kind,
+            is_severe: tracked.is_severe(),
+            count: tracked.item.count,
+            bytes: tracked.item.bytes,
+            has_rest: tracked.absence.as_ref().is_some_and(|absence| absence.has_rest),
+            backups: tracked.streak,
+            last: tracked.last.clone().unwrap_or_default(),
+            is_reported: !tracked.is_long_gone(self.latest.time),
+            is_protected: true,
+        }
+    }
+
+    fn forget_old_items(&mut self) {
+        let protected: BTreeSet<&String> =
+            self.losses.iter().filter(|loss| loss.is_protected).map(|loss| &loss.name).collect();
+        self.items.retain(|name, tracked| !tracked.is_long_gone(self.latest.time) || protected.contains(name));
+
+        let may_go = |(_, tracked): &(&String, &Tracked)| !(tracked.is_severe() && tracked.is_lost());
+        let importance = |(name, tracked): (&String, &Tracked)| {
+            Some((protected.contains(name), tracked.is_severe(), tracked.last.as_ref()?.sequence, name.clone()))
+        };
+        let mut absent: Vec<_> = self.items.iter().filter(may_go).filter_map(importance).collect();
+        absent.sort_unstable();
+        for (.., name) in absent.iter().rev().skip(MAX_ABSENT_ITEMS) {
+            self.items.remove(name);
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Describes an item that a series has lost.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_core::code::{self, Code};
+use veritar_core::{Finding, Location, counted, escaped, human_bytes, shell_quoted};
+
+use crate::census::ItemKind;
+
+/// One backup of a series.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Sighting {
+    /// The name of the archive.
+    pub archive: String,
+    /// Its number in the series.
+    pub sequence: u64,
+    /// When it was made (RFC 3339).
+    #[schemars(with = "String")]
+    pub time: Timestamp,
+}
+
+/// An item that earlier backups had, and that is now missing or almost empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Loss {
+    /// The path of the item, as `--accept-loss` takes it.
+    pub name: String,
+    /// Whether the path consists of hashes, because the archive is encrypted.
+    #[serde(rename = "sealed")]
+    pub is_sealed: bool,
+    /// What the item is.
+    pub kind: ItemKind,
+    /// Whether it is a database whose loss makes the series not ready.
+    #[serde(rename = "severe")]
+    pub is_severe: bool,
+    /// The files, tables or rows that it had, if they were counted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
+    /// The size that it had.
+    pub bytes: u64,
+    /// Whether a small or empty rest of the item is left.
+    #[serde(rename = "rest")]
+    pub has_rest: bool,
+    /// The number of backups in a row that had it.
+    pub backups: u64,
+    /// The last backup that had it.
+    pub last: Sighting,
+    /// Whether it is still reported. A warning ends after 30 days and five backups.
+    #[serde(rename = "reported")]
+    pub is_reported: bool,
+    /// Whether retention keeps the last backup that had it.
+    #[serde(rename = "protected")]
+    pub is_protected: bool,
+}
+
+impl Loss {
+    /// Returns the finding code for the loss.
+    pub fn code(&self) -> &'static Code {
+        match self.kind {
+            ItemKind::Database => &code::LOSS_DATABASE,
+            ItemKind::Table => &code::LOSS_TABLE,
+            ItemKind::Directory | ItemKind::Archive | ItemKind::Unread => &code::LOSS_DIRECTORY,
+        }
+    }
+
+    /// Names the item, as in `the table orders of shop.sql`.
+    pub fn subject(&self) -> String {
+        let kind = self.kind.as_str();
+        match self.name.rsplit_once('/') {
+            _ if self.name.is_empty() && self.kind == ItemKind::Directory => "the top directory".to_owned(),
+            _ if self.name.is_empty() => format!("the {kind}"),
+            _ if self.is_sealed => format!("one {kind} with {}", self.amount()),
+            Some((database, table)) if self.kind == ItemKind::Table => {
+                format!("the table {} of {}", escaped(table.as_bytes()), escaped(database.as_bytes()))
+            }
+            _ => format!("the {kind} {}", escaped(self.name.as_bytes())),
+        }
+    }
+
+    fn amount(&self) -> String {
+        self.count.map_or_else(|| human_bytes(self.bytes), |count| counted(count, self.kind.unit()))
+    }
+
+    /// Returns what has happened to the item, and the preposition that goes with it.
+    fn state(&self) -> (&'static str, &'static str) {
+        match (self.kind, self.has_rest) {
+            (ItemKind::Database, true) => ("is empty", "in"),
+            (_, true) => ("is almost empty", "in"),
+            (ItemKind::Directory | ItemKind::Table, false) => ("is missing or empty", "in"),
+            (_, false) => ("is missing", "from"),
+        }
+    }
+
+    /// Returns the option that accepts the loss.
+    pub fn option(&self) -> String {
+        let name = if self.name.is_empty() { "." } else { &self.name };
+        format!("--accept-loss{}{}", if name.starts_with('-') { "=" } else { " " }, shell_quoted(name))
+    }
+
+    /// Returns a warning that `archive` lacks the item.
+    pub fn finding(&self, archive: &str) -> Finding {
+        let ((state, preposition), last) = (self.state(), escaped(self.last.archive.as_bytes()));
+        let mut finding =
+            Finding::new(self.code(), Location::whole(), format!("{} {state} {preposition} {archive}", self.subject()));
+        finding.why = Some(match self.backups {
+            ..=1 => format!("It had {} in {last}.", self.amount()),
+            count => {
+                format!("It was in {count} backups in a row. The last one is {last}, where it had {}.", self.amount())
+            }
+        });
+        finding.fix = Some(format!(
+            "Keep that archive, and check the source and the backup job. If the change is intended, add `{}`.",
+            self.option()
+        ));
+        finding
+    }
+
+    /// Describes the loss in one line that stays the same in later backups, so that it is new only once.
+    pub fn warning(&self) -> String {
+        format!(
+            "{}: {} {}, and was last in {}; if that is intended, run the backup once with `{}`",
+            self.code().id,
+            self.subject(),
+            self.state().0,
+            escaped(self.last.archive.as_bytes()),
+            self.option()
+        )
+    }
+}

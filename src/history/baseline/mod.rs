@@ -1,0 +1,13 @@
+//! Compares each census of a series with a baseline, and finds the items that were lost.
+//!
+//! A comparison with the previous backup would find a loss normal on its second night. The baseline therefore keeps a
+//! lost item until it returns or the user accepts the loss.
+
+mod comparison;
+mod loss;
+mod moves;
+mod sealing;
+mod tracked;
+
+pub use comparison::{Baseline, ItemChoices};
+pub use loss::{Loss, Sighting};

@@ -1,0 +1,109 @@
+//! Tells an item that was moved or renamed from one that was lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::tracked::Tracked;
+use crate::census::{Census, Item, ItemKind, ancestors};
+
+/// Two amounts are alike if they differ by at most this fraction.
+const TOLERANCE_DIVISOR: u64 = 5;
+
+/// The evidence that an item lives on under another name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Move {
+    Certain,
+    /// A similar database has appeared, but so would that of a new tenant.
+    Possible,
+}
+
+/// Compares the state before a backup with its census.
+pub(super) struct Moves<'a> {
+    pub(super) before: &'a BTreeMap<String, Tracked>,
+    pub(super) census: &'a Census,
+    /// The new databases and tables that already explain the absence of another.
+    pub(super) taken: BTreeSet<&'a str>,
+}
+
+fn are_alike(amount: u64, other: u64) -> bool {
+    amount.abs_diff(other).saturating_mul(TOLERANCE_DIVISOR) <= amount
+}
+
+fn base_name(name: &str) -> Option<&str> {
+    name.rsplit('/').next()
+}
+
+impl Moves<'_> {
+    pub(super) fn find(&mut self, name: &str, gone: &Tracked) -> Option<Move> {
+        match gone.item.kind {
+            ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
+            ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
+            _ => self.have_files_moved(name, &gone.item).then_some(Move::Certain),
+        }
+    }
+
+    fn previous(&self, name: &str) -> Option<&Item> {
+        self.before.get(name).filter(|tracked| tracked.absence.is_none()).map(|tracked| &tracked.item)
+    }
+
+    fn find_successor(&mut self, name: &str, gone: &Tracked) -> Option<Move> {
+        let old = &gone.item;
+        let alike = || self.census.items.iter().filter(|(_, item)| item.kind == old.kind && item.amount() > 0);
+        let new = || {
+            alike().filter(|(other, _)| {
+                !self.before.get(*other).is_some_and(|known| known.absence.is_none() || known.is_lost())
+                    && !self.taken.contains(other.as_str())
+            })
+        };
+        let is_namesake = |(other, item): &(&String, &Item)| {
+            base_name(other) == base_name(name)
+                && !gone.has_collapsed(item, true)
+                && (old.kind == ItemKind::Table || old.names.resembles(item.names))
+        };
+        let has_same_data = |(other, item): &(&String, &Item)| match old.kind {
+            ItemKind::Table => {
+                ancestors(other).eq(ancestors(name))
+                    && are_alike(old.amount(), item.amount())
+                    && are_alike(old.bytes, item.bytes)
+            }
+            _ => old.names.resembles(item.names) && item.bytes.abs_diff(old.bytes) <= item.bytes.min(old.bytes),
+        };
+        let is_still_there = |other: &str| {
+            other != name && !ancestors(name).any(|parent| parent == other) && self.previous(other).is_some()
+        };
+        let has_twin = alike().any(|(other, item)| is_still_there(other) && old.names.resembles(item.names));
+        let (successor, _) = new().find(is_namesake).or_else(|| new().find(has_same_data))?;
+        self.taken.insert(successor);
+        let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
+        let is_numbered = old.kind == ItemKind::Database && letters(name) == letters(successor);
+        // A name that was in only one backup may be new in each.
+        Some(if (has_twin || is_numbered) && gone.streak > 1 { Move::Possible } else { Move::Certain })
+    }
+
+    fn have_files_moved(&self, name: &str, old: &Item) -> bool {
+        let mut directories = self.census.items.iter().filter(|(other, item)| {
+            *other != name && matches!(item.kind, ItemKind::Directory | ItemKind::Archive) && !item.is_volatile
+        });
+        directories.any(|(other, item)| {
+            let (mut files, mut bytes) = self.previous(other).map_or((0, 0), |before| (before.amount(), before.bytes));
+            let is_parent = ancestors(name).any(|parent| parent == other);
+            if is_parent {
+                // The files inside an archive do not count for the directories around it.
+                let is_archive = |path: &str| self.previous(path).is_some_and(|item| item.kind == ItemKind::Archive);
+                if is_archive(name)
+                    || ancestors(name).take_while(|parent| parent != other).any(is_archive)
+                    || old.is_volatile
+                {
+                    return false;
+                }
+                (files, bytes) = (files.saturating_sub(old.amount()), bytes.saturating_sub(old.bytes));
+            }
+            let (more_files, more_bytes) = (item.amount().saturating_sub(files), item.bytes.saturating_sub(bytes));
+            let has_room = self.census.is_incremental || more_bytes.saturating_mul(2) >= old.bytes;
+            let has_same_names = !is_parent
+                && has_room
+                && old.names.resembles(item.names)
+                && more_files.saturating_mul(2) >= old.amount();
+            has_same_names || (are_alike(old.amount(), more_files) && are_alike(old.bytes, more_bytes))
+        })
+    }
+}

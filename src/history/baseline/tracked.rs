@@ -1,0 +1,124 @@
+//! Follows one item through the backups of a series.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use jiff::{SignedDuration, Timestamp};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::loss::Sighting;
+use crate::census::{Item, ItemKind, Rank};
+
+/// An item is expected once it had data in this many backups in a row.
+const MIN_STREAK: u64 = 3;
+
+/// A directory with fewer files is not reported.
+const MIN_FILES: u64 = 3;
+
+/// An item is lost if at most one in this many files or rows is left.
+const LOST_FACTOR: u64 = 10;
+
+/// An item is volatile once it has been emptied and refilled this often.
+const VOLATILE_REFILLS: u64 = 2;
+
+/// A warning ends after this time and this many backups.
+const WARNING_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
+const WARNING_BACKUPS: u64 = 5;
+
+/// An item of the baseline.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct Tracked {
+    /// The item in the last backup that had it.
+    pub(super) item: Item,
+    pub(super) rank: Rank,
+    /// Its count or size in the backup before that, if that was lower.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    before: Option<u64>,
+    /// The number of backups in a row that had it.
+    pub(super) streak: u64,
+    /// How often it has returned.
+    #[serde(skip_serializing_if = "is_zero")]
+    refills: u64,
+    /// The last backup that had it, unless that is the latest one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) last: Option<Sighting>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) absence: Option<Absence>,
+}
+
+/// The time for which an item has been missing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct Absence {
+    /// The time of the first backup without it (RFC 3339).
+    #[schemars(with = "String")]
+    pub(super) since: Timestamp,
+    /// The number of backups without it.
+    pub(super) backups: u64,
+    /// Whether the item was expected.
+    #[serde(rename = "loss")]
+    pub(super) is_loss: bool,
+    /// Whether a small or empty rest is left.
+    #[serde(rename = "rest")]
+    pub(super) has_rest: bool,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
+impl Tracked {
+    /// Records that the latest backup has the item.
+    pub(super) fn see(&mut self, item: Item, rank: Rank, is_size_known: bool) {
+        if let Some(absence) = self.absence.take() {
+            self.refills = self.refills.saturating_add(1);
+            // An item that was expected stays so.
+            self.streak = if absence.is_loss { self.streak.min(MIN_STREAK - 1) } else { 0 };
+        }
+        let is_comparable = self.streak > 0 && self.item.count.is_some() == item.count.is_some();
+        self.before = Some(self.item.amount()).filter(|before| is_comparable && *before < item.amount());
+        self.item = Item { bytes: if is_size_known { item.bytes } else { item.bytes.max(self.item.bytes) }, ..item };
+        self.rank = rank;
+        self.streak = self.streak.saturating_add(1);
+        self.last = None;
+    }
+
+    /// Whether too little is left in `now`. The smaller of the last two amounts counts, so the end of a peak is no loss.
+    pub(super) fn has_collapsed(&self, now: &Item, is_size_known: bool) -> bool {
+        if now.kind == ItemKind::Database || now.count.is_some() != self.item.count.is_some() {
+            return now.amount() == 0;
+        }
+        let has_only_empty_files =
+            is_size_known && now.kind != ItemKind::Table && now.bytes == 0 && self.item.bytes > 0;
+        has_only_empty_files || now.amount().saturating_mul(LOST_FACTOR) <= self.before.unwrap_or(self.item.amount())
+    }
+
+    pub(super) fn is_severe(&self) -> bool {
+        self.item.kind == ItemKind::Database && !self.item.is_minor
+    }
+
+    /// Whether the item should be in the next backup, if the series has had this many `backups`.
+    pub(super) fn is_expected(&self, backups: u64, is_watched: bool) -> bool {
+        let is_volatile = self.item.is_volatile || self.refills >= VOLATILE_REFILLS;
+        let is_too_small = self.item.kind == ItemKind::Directory && self.item.amount() < MIN_FILES;
+        self.is_severe() || is_watched || (self.streak >= MIN_STREAK.min(backups) && !is_volatile && !is_too_small)
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        self.absence.as_ref().is_some_and(|absence| absence.is_loss)
+    }
+
+    /// Whether the item is a directory that still has some files. A lost subdirectory then says more.
+    pub(super) fn is_only_thinned(&self) -> bool {
+        matches!(self.item.kind, ItemKind::Directory | ItemKind::Archive)
+            && self.absence.as_ref().is_some_and(|absence| absence.has_rest)
+    }
+
+    /// Whether the item has been absent for so long that no warning is due.
+    pub(super) fn is_long_gone(&self, now: Timestamp) -> bool {
+        let has_lasted =
+            |absence: &Absence| absence.backups >= WARNING_BACKUPS && now.duration_since(absence.since) >= WARNING_TIME;
+        !self.is_severe() && self.absence.as_ref().is_some_and(has_lasted)
+    }
+}

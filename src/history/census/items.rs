@@ -1,0 +1,160 @@
+//! Defines a census and its items.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use std::collections::BTreeMap;
+use std::ops::Not;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::sketch::{Sketch, short_hash};
+
+/// The totals for the main parts of a backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Census {
+    /// The version of the way in which items are named and counted. Only equal versions are compared.
+    pub(crate) version: u32,
+    /// The items by their paths, with `*` for dates and versions. A table is below its database. The empty path is the
+    /// whole backup.
+    pub items: BTreeMap<String, Item>,
+    /// The rank from which directories and inner archives were not recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) directory_cut: Option<Rank>,
+    /// The same for databases and unread members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) database_cut: Option<Rank>,
+    /// The same for tables.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) table_cut: Option<Rank>,
+    /// Whether the counts include unchanged files, whose sizes and content are unknown.
+    #[serde(rename = "incremental", skip_serializing_if = "Not::not")]
+    pub(crate) is_incremental: bool,
+    /// Whether some names come from encrypted members.
+    #[serde(rename = "confidential", skip_serializing_if = "Not::not")]
+    pub is_confidential: bool,
+}
+
+impl Census {
+    pub(crate) const VERSION: u32 = 1;
+
+    /// Returns the state of an item of another census. It is empty if the item is absent, and `None` if it is unknown.
+    pub fn state_of(&self, name: &str, item: &Item) -> Option<Item> {
+        let own = self.items.get(name).filter(|own| own.kind != ItemKind::Unread).copied();
+        own.or_else(|| self.proves_absence(name, item, Rank::of(name)).then(Item::default))
+    }
+
+    /// Whether an item that the census lacks is known not to be in the backup.
+    pub(crate) fn proves_absence(&self, name: &str, item: &Item, rank: Rank) -> bool {
+        let cut = match item.kind {
+            ItemKind::Directory | ItemKind::Archive => self.directory_cut,
+            ItemKind::Database | ItemKind::Unread => self.database_cut,
+            ItemKind::Table => self.table_cut,
+        };
+        let is_unread = |path: &str| self.items.get(path).is_some_and(|item| item.kind == ItemKind::Unread);
+        // An unread member may be among those that were not recorded.
+        let may_be_unchanged = self.is_incremental && (item.has_plain_name || self.database_cut.is_some());
+        cut.is_none_or(|cut| rank < cut) && !is_unread(name) && !ancestors(name).any(is_unread) && !may_be_unchanged
+    }
+}
+
+/// The order in which items are recorded: by the depth of the path, and then by a hash of its last component. An order
+/// by size would make items come and go.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Rank(u32);
+
+impl Rank {
+    pub(crate) fn of(name: &str) -> Self {
+        Self(short_hash(name.rsplit('/').next().unwrap_or_default().as_bytes()).into()).below(name)
+    }
+
+    /// Returns the rank that the same item has inside `parent`.
+    pub(super) fn below(self, parent: &str) -> Self {
+        let depth = u16::try_from(ancestors(parent).count()).unwrap_or(u16::MAX);
+        Self(self.0.saturating_add(u32::from(depth) << u16::BITS))
+    }
+}
+
+/// Returns `a/b`, `a` and the empty path for `a/b/c`.
+pub(crate) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
+    name.rmatch_indices('/').filter_map(|(slash, _)| name.get(..slash)).chain((!name.is_empty()).then_some(""))
+}
+
+/// A directory, inner archive, database or table.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Item {
+    /// What the item is.
+    pub kind: ItemKind,
+    /// The files at any depth, the tables with rows, or the rows. It is absent if they were not counted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
+    /// The size. Like the count of a directory, it leaves out volatile content.
+    pub bytes: u64,
+    /// Whether the name suggests a cache, logs, sessions or a queue.
+    #[serde(rename = "volatile", skip_serializing_if = "Not::not")]
+    pub is_volatile: bool,
+    /// Whether a database is probably unimportant, like test data or one small SQLite file among many.
+    #[serde(rename = "minor", skip_serializing_if = "Not::not")]
+    pub(crate) is_minor: bool,
+    /// Whether only its content shows that a member is a database.
+    #[serde(rename = "plain_name", skip_serializing_if = "Not::not")]
+    pub(crate) has_plain_name: bool,
+    /// A summary of the names of the files or tables.
+    #[serde(skip_serializing_if = "Sketch::is_empty")]
+    pub(crate) names: Sketch,
+}
+
+impl Item {
+    /// Returns the count or, if there is none, the size.
+    pub fn amount(&self) -> u64 {
+        self.count.unwrap_or(self.bytes)
+    }
+
+    pub(super) fn add(&mut self, more: &Self) {
+        self.count = self.count.zip(more.count).map(|(count, more)| count.saturating_add(more));
+        self.bytes = self.bytes.saturating_add(more.bytes);
+        self.names.merge(more.names);
+    }
+}
+
+/// The kinds of items.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ItemKind {
+    /// A dump, a database file, or one database in the dump of a server.
+    Database,
+    /// A directory with all files below it.
+    #[default]
+    Directory,
+    /// An archive inside the backup.
+    Archive,
+    /// A table with all its partitions.
+    Table,
+    /// A member that may be a database or an archive, but was skipped, could not be decrypted, or is unchanged.
+    #[serde(other)]
+    Unread,
+}
+
+impl ItemKind {
+    /// Returns the word for the kind.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Database => "database",
+            Self::Directory => "directory",
+            Self::Archive => "archive",
+            Self::Table => "table",
+            Self::Unread => "member",
+        }
+    }
+
+    /// Returns what the count of such an item counts.
+    pub fn unit(self) -> &'static str {
+        match self {
+            Self::Database => "table",
+            Self::Table => "row",
+            Self::Directory | Self::Archive | Self::Unread => "file",
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! Takes the census of a backup: bounded totals for its main directories, inner archives, databases and tables.
+
+mod items;
+mod place;
+mod database;
+mod names;
+mod roles;
+mod selection;
+mod sketch;
+mod taker;
+
+pub use database::DatabaseSize;
+pub use items::{Census, Item, ItemKind};
+pub(crate) use items::{Rank, ancestors};
+pub use taker::CensusTaker;

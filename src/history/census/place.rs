@@ -1,0 +1,100 @@
+//! Maps a directory of an archive to the items that its files count for.
+
+use super::names::stable_name;
+use super::roles::{self, Role};
+use super::selection::MAX_NAME_BYTES;
+
+/// A directory, as the list of its components. Consecutive members mostly share them, so they are reused.
+#[derive(Debug, Default)]
+pub(super) struct Place {
+    /// The path in the archive.
+    path: Vec<u8>,
+    /// The path without dates and versions.
+    name: String,
+    levels: Vec<Level>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Level {
+    path_end: usize,
+    name_end: usize,
+    /// Whether the directory is an item of its own.
+    pub(super) is_item: bool,
+    /// The role of the innermost directory that has one.
+    pub(super) role: Option<Role>,
+    is_in_managed: bool,
+    is_date: bool,
+}
+
+impl Place {
+    pub(super) fn is_at(&self, directory: &[u8]) -> bool {
+        self.path == directory
+    }
+
+    pub(super) fn move_to(&mut self, directory: &[u8]) {
+        let is_shared = |level: &&Level| {
+            directory.get(..level.path_end) == self.path.get(..level.path_end)
+                && matches!(directory.get(level.path_end), None | Some(b'/'))
+        };
+        self.levels.truncate(self.levels.iter().take_while(is_shared).count());
+        self.name.truncate(self.innermost().name_end);
+        directory.clone_into(&mut self.path);
+
+        let mut start = self.levels.last().map_or(0, |level| level.path_end + 1);
+        for component in directory.get(start..).unwrap_or_default().split(|byte| *byte == b'/') {
+            if component.is_empty() || self.name.len() > MAX_NAME_BYTES {
+                break;
+            }
+            self.enter(&String::from_utf8_lossy(component), start + component.len());
+            start += component.len() + 1;
+        }
+    }
+
+    fn enter(&mut self, component: &str, path_end: usize) {
+        let parent = self.innermost();
+        // In `2026/12/21`, all three are a date. Only uploads keep their old years.
+        let is_number = component.bytes().all(|byte| byte.is_ascii_digit());
+        let is_year = is_number && component.len() == 4 && component.starts_with("20");
+        let is_date = is_year || (is_number && parent.is_date && component.len() <= 2);
+        let is_kept_year = is_year && parent.role == Some(Role::UserData);
+        let name = if is_date && !is_kept_year { "*".into() } else { stable_name(component) };
+
+        // Scripts often collect a backup in `/tmp` or `/var/tmp`, so a directory inside those is judged by itself.
+        let is_staged = ["tmp", "var/tmp"].contains(&&*self.name);
+        // New mail moves on as soon as it is read.
+        let is_new_mail = parent.role == Some(Role::UserData) && component == "new";
+        let own_role = roles::of_directory(&name).filter(|role| *role != Role::Managed || !parent.is_volatile());
+        let role = own_role.or(parent.role.filter(|_| !is_staged || component.starts_with("systemd-")));
+        let is_in_volatile = parent.is_volatile() && role == Some(Role::Volatile);
+        let is_item = !parent.is_in_managed && !is_in_volatile && name != "*" && !is_new_mail;
+
+        self.name.extend([if self.name.is_empty() { "" } else { "/" }, &name]);
+        let is_in_managed = parent.is_in_managed || role == Some(Role::Managed);
+        self.levels.push(Level { path_end, name_end: self.name.len(), is_item, role, is_in_managed, is_date });
+    }
+
+    pub(super) fn innermost(&self) -> Level {
+        self.levels.last().copied().unwrap_or_default()
+    }
+
+    /// Returns the whole backup and each directory down to this one, with the names of their items.
+    pub(super) fn levels(&self) -> impl Iterator<Item = (&str, Level)> {
+        let levels = [Level { is_item: true, ..Level::default() }].into_iter().chain(self.levels.iter().copied());
+        levels.map(|level| (self.name.get(..level.name_end).unwrap_or_default(), level))
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+impl Level {
+    pub(super) fn is_volatile(self) -> bool {
+        self.role == Some(Role::Volatile)
+    }
+}
+
+/// Joins two paths, either of which may be empty.
+pub(super) fn joined(parent: &str, name: &str) -> String {
+    [parent, if parent.is_empty() || name.is_empty() { "" } else { "/" }, name].concat()
+}

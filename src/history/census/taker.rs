@@ -1,0 +1,186 @@
+//! Adds up the members of an archive while they are read, in bounded memory.
+
+use std::collections::BTreeMap;
+
+use veritar_core::normalized;
+
+use super::database::{MAX_DATABASES, MAX_TABLES};
+use super::items::{Census, Item, ItemKind};
+use super::names::{is_archive_name, may_hold_items, stable_file_name};
+use super::place::{Place, joined};
+use super::roles::{Role, is_volatile_database, is_volatile_file};
+use super::selection::{MAX_NAME_BYTES, Selection};
+use super::sketch::short_hash;
+
+const MAX_DIRECTORIES: usize = 256;
+
+/// The newest of several copies is known for this many names.
+const MAX_COPIES: usize = 1024;
+
+/// A small SQLite file is unimportant only in a backup that has at least this many.
+const MANY_FILES: usize = 5;
+
+/// Builds a [`Census`].
+#[derive(Debug, Default)]
+pub struct CensusTaker {
+    place: Place,
+    /// The files in `place` that have not been added to `directories` yet.
+    pending: Item,
+    directories: Selection<MAX_DIRECTORIES>,
+    databases: Selection<MAX_DATABASES>,
+    tables: Selection<MAX_TABLES>,
+    /// The time of the member that each name stands for. An archive can hold the dumps of several days.
+    copies: BTreeMap<String, i64>,
+    /// The first small SQLite files.
+    small_files: Vec<String>,
+    volatile_bytes: u64,
+    is_incremental: bool,
+}
+
+impl CensusTaker {
+    /// Adds a regular file or a hard link.
+    pub fn add_file(&mut self, path: &[u8], bytes: u64) {
+        let path = normalized(path);
+        let name = self.enter_directory_of(&path);
+        let is_in_volatile = self.place.innermost().is_volatile();
+        if is_in_volatile || is_volatile_file(name) {
+            self.volatile_bytes = self.volatile_bytes.saturating_add(bytes);
+            if !is_in_volatile {
+                return;
+            }
+        }
+        *self.pending.count.get_or_insert(0) += 1;
+        self.pending.bytes = self.pending.bytes.saturating_add(bytes);
+        self.pending.names.add(short_hash(name));
+    }
+
+    /// Adds a file that an incremental archive only lists.
+    pub fn add_unchanged(&mut self, path: &[u8]) {
+        self.is_incremental = true;
+        self.add_file(path, 0);
+        self.add_unread(path);
+    }
+
+    /// Says that the content of a file is unknown.
+    pub fn add_unread(&mut self, path: &[u8]) {
+        let path = normalized(path);
+        let name = String::from_utf8_lossy(self.enter_directory_of(&path));
+        if may_hold_items(&name) {
+            let item = Item { kind: ItemKind::Unread, ..Item::default() };
+            let census = Census { items: BTreeMap::from([(String::new(), item)]), ..Census::default() };
+            self.add_below(&name, i64::MIN, &census);
+        }
+    }
+
+    /// Adds the census of a member that is a database or an archive. `volatile_bytes` of its `bytes` are volatile.
+    pub fn add_content(&mut self, path: &[u8], modified: i64, inner: &Census, [volatile_bytes, bytes]: [u64; 2]) {
+        let path = normalized(path);
+        let name = String::from_utf8_lossy(self.enter_directory_of(&path));
+        let role = self.place.innermost().role;
+        let Some(whole) = inner.items.get("") else { return };
+        let is_ignored = match whole.kind {
+            // A dump in a temporary directory was put there for the backup.
+            ItemKind::Database => whole.is_minor && (role == Some(Role::Volatile) || is_volatile_database(&name)),
+            _ => !is_archive_name(&name) || (role.is_some() && !self.place.name().ends_with("tmp")),
+        };
+        if is_ignored {
+            return;
+        }
+        let counted_before = if role == Some(Role::Volatile) { bytes } else { 0 };
+        self.volatile_bytes = self.volatile_bytes.saturating_sub(counted_before).saturating_add(volatile_bytes);
+        self.add_below(&name, modified, inner);
+    }
+
+    fn add_below(&mut self, file_name: &str, modified: i64, inner: &Census) {
+        let parent = joined(self.place.name(), &stable_file_name(file_name));
+        match self.copies.get_mut(&parent) {
+            Some(newest) if *newest > modified => return,
+            Some(newest) => {
+                *newest = modified;
+                self.directories.remove(&parent);
+                self.databases.remove(&parent);
+                self.tables.remove(&parent);
+            }
+            None if parent.len() > MAX_NAME_BYTES => return,
+            None => self.copies.extend((self.copies.len() < MAX_COPIES).then(|| (parent.clone(), modified))),
+        }
+
+        let is_foreign = matches!(self.place.innermost().role, Some(Role::Managed | Role::UserData));
+        for (name, item) in &inner.items {
+            let path = joined(&parent, name);
+            let mut item = Item { has_plain_name: !may_hold_items(file_name), ..*item };
+            if name.is_empty()
+                && item.is_minor
+                && !is_foreign
+                && self.small_files.len() < MANY_FILES
+                && !self.small_files.contains(&path)
+            {
+                self.small_files.push(path.clone());
+            }
+            item.is_minor |= is_foreign && item.kind == ItemKind::Database;
+            match item.kind {
+                ItemKind::Directory if name.is_empty() => {
+                    self.directories.add(&path, Item { kind: ItemKind::Archive, ..item })
+                }
+                ItemKind::Directory | ItemKind::Archive => self.directories.add(&path, item),
+                ItemKind::Database | ItemKind::Unread => self.databases.add(&path, item),
+                ItemKind::Table => self.tables.add(&path, item),
+            };
+        }
+        self.directories.cut_at(inner.directory_cut.map(|cut| cut.below(&parent)));
+        self.databases.cut_at(inner.database_cut.map(|cut| cut.below(&parent)));
+        self.tables.cut_at(inner.table_cut.map(|cut| cut.below(&parent)));
+        self.is_incremental |= inner.is_incremental;
+    }
+
+    /// Returns the file name in `path`.
+    fn enter_directory_of<'p>(&mut self, path: &'p [u8]) -> &'p [u8] {
+        let mut parts = path.rsplitn(2, |byte| *byte == b'/');
+        let (name, directory) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        if !self.place.is_at(directory) {
+            self.add_pending();
+            self.place.move_to(directory);
+        }
+        name
+    }
+
+    fn add_pending(&mut self) {
+        if self.pending.count.is_none() {
+            return;
+        }
+        let files = Item { is_volatile: self.place.innermost().is_volatile(), ..std::mem::take(&mut self.pending) };
+        for (name, _) in
+            self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
+        {
+            if !self.directories.add(name, files) {
+                break;
+            }
+        }
+    }
+
+    /// Returns the census, and the size of the volatile content.
+    pub fn finish(mut self) -> (Census, u64) {
+        self.add_pending();
+        self.directories.add("", Item { count: Some(0), ..Item::default() });
+        let mut census = Census {
+            version: Census::VERSION,
+            directory_cut: self.directories.cut,
+            database_cut: self.databases.cut,
+            table_cut: self.tables.cut,
+            items: self
+                .tables
+                .into_items()
+                .chain(self.directories.into_items())
+                .chain(self.databases.into_items())
+                .collect(),
+            is_incremental: self.is_incremental,
+            is_confidential: false,
+        };
+        if self.small_files.len() < MANY_FILES {
+            for name in &self.small_files {
+                census.items.entry(name.clone()).and_modify(|item| item.is_minor = false);
+            }
+        }
+        (census, self.volatile_bytes)
+    }
+}

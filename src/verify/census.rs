@@ -1,0 +1,141 @@
+//! Passes the members of an archive, and what the probes have counted in them, to the census.
+
+use std::collections::BTreeMap;
+
+use veritar_core::{
+    Entry, EntryKind, MAX_PATH_BYTES, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
+};
+use veritar_history::{Census, CensusTaker, DatabaseSize, Facts};
+use veritar_probe::{ProbeResult, has_rows};
+
+/// The dumps of `pg_dump --format directory` in one archive are measured up to this many tables.
+const MAX_DATA_FILES: usize = 1 << 14;
+
+/// Data files with longer paths are not measured.
+const MAX_DATA_PATH_BYTES: usize = MAX_PATH_BYTES / 16;
+
+#[derive(Default)]
+pub(crate) struct MemberCensus {
+    taker: CensusTaker,
+    /// The last directory, to which a listing of unchanged files belongs.
+    directory: Vec<u8>,
+    /// The time and the size of the current member.
+    modified: i64,
+    bytes: u64,
+    /// Whether a probe has already counted the current member.
+    is_counted: bool,
+    is_single_file: bool,
+    /// The census and the volatile bytes of a single file.
+    only_database: Option<(Census, u64)>,
+    /// The directory, the time and the tables of each dump whose rows are in files of their own.
+    dump_directories: Vec<(Vec<u8>, i64, TableSizes)>,
+    /// The size of each such file with rows, by its path without a suffix of compression.
+    data_files: BTreeMap<Vec<u8>, u64>,
+    lacks_data_files: bool,
+}
+
+impl MemberCensus {
+    pub(crate) fn new(is_single_file: bool) -> Self {
+        Self { is_single_file, ..Self::default() }
+    }
+
+    pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
+        if entry.kind == EntryKind::Directory {
+            clipped_path(entry.path).clone_into(&mut self.directory);
+        } else if entry.kind.is_file() || entry.kind == EntryKind::Hardlink {
+            self.modified = entry.mtime.seconds;
+            self.bytes = known_size(entry.size).unwrap_or_default();
+            self.is_counted = false;
+            self.taker.add_file(entry.path, self.bytes);
+            if entry.kind == EntryKind::Hardlink {
+                self.taker.add_unread(entry.path);
+            } else if matches!(entry.path, [.., b't' | b'z' | b'4']) {
+                self.add_data_file(entry.path);
+            }
+        }
+    }
+
+    fn add_data_file(&mut self, path: &[u8]) {
+        if has_rows(base_name(path), self.bytes) != Some(true) {
+            return;
+        }
+        let path = normalized(path);
+        let plain =
+            [&b".gz"[..], b".zst", b".lz4"].iter().find_map(|suffix| path.strip_suffix(*suffix)).unwrap_or(&path);
+        if self.data_files.len() < MAX_DATA_FILES && plain.len() <= MAX_DATA_PATH_BYTES {
+            self.data_files.insert(plain.to_vec(), self.bytes);
+        } else {
+            self.lacks_data_files = true;
+        }
+    }
+
+    pub(crate) fn add_unchanged(&mut self, name: &[u8]) {
+        self.taker.add_unchanged(&[&self.directory[..], b"/", name].concat());
+    }
+
+    pub(crate) fn add_unread(&mut self, path: &[u8]) {
+        self.taker.add_unread(path);
+    }
+
+    /// Adds the tables or keys that a probe has found in the current member.
+    pub(crate) fn add_probed(&mut self, path: &[u8], result: &ProbeResult) {
+        let fact = |name: &str| result.facts().iter().find(|(known, _)| known == name).map(|(_, value)| value);
+        let keys = || {
+            let rows = fact("writer").filter(|writer| *writer == "etcd").and(fact("keys"))?.parse().ok()?;
+            Some(TableSizes {
+                listed: vec![TableSize { rows: Some(rows), ..TableSize::named(b"", b"keys") }],
+                is_incomplete: false,
+            })
+        };
+        let keys = keys();
+        let Some(tables) = result.tables.as_deref().or(keys.as_ref()).filter(|_| !self.is_counted) else { return };
+        self.is_counted = true;
+
+        if tables.listed.iter().any(|table| table.file.is_some()) {
+            let path = normalized(path);
+            let directory = path.strip_suffix(base_name(&path)).unwrap_or_default().to_vec();
+            if self.dump_directories.iter().map(|(.., tables)| tables.listed.len()).sum::<usize>() < MAX_DATA_FILES {
+                self.dump_directories.push((directory, self.modified, tables.clone()));
+            }
+            return;
+        }
+        // The size of a compressed dump is not known in advance.
+        let bytes = tables.listed.iter().map(|table| table.bytes).fold(0, u64::saturating_add).max(self.bytes);
+        let (census, volatile_bytes) =
+            DatabaseSize { tables, bytes, is_live_file: fact("journal-mode").is_some() }.census();
+        if self.is_single_file {
+            self.only_database = Some((census, volatile_bytes));
+        } else {
+            self.taker.add_content(path, self.modified, &census, [volatile_bytes, self.bytes]);
+        }
+    }
+
+    /// Adds the current member, which was verified like an archive.
+    pub(crate) fn add_inner(&mut self, path: &[u8], inner: &Facts) {
+        let Some(census) = &inner.census else { return self.add_unread(path) };
+        self.is_counted = true;
+        // The member may be compressed, so its volatile content is converted to a share of its size.
+        let volatile = u128::from(inner.volatile_bytes.unwrap_or_default());
+        let total = volatile + census.items.get("").map_or(0, |whole| u128::from(whole.bytes));
+        let share = (volatile * u128::from(self.bytes)).checked_div(total).and_then(|share| share.try_into().ok());
+        self.taker.add_content(path, self.modified, census, [share.unwrap_or(0), self.bytes]);
+    }
+
+    /// Returns the census and the size of the volatile content, unless the input is a single file without tables.
+    pub(crate) fn finish(mut self) -> Option<(Census, u64)> {
+        if self.is_single_file {
+            return self.only_database;
+        }
+        for (directory, modified, mut tables) in self.dump_directories {
+            for table in &mut tables.listed {
+                let path = [&directory, table.file.as_deref().unwrap_or_default().as_bytes()].concat();
+                table.bytes = self.data_files.get(&path).copied().unwrap_or(u64::from(self.lacks_data_files));
+            }
+            tables.is_incomplete |= self.lacks_data_files;
+            let bytes = tables.listed.iter().map(|table| table.bytes).fold(0, u64::saturating_add);
+            let (census, volatile_bytes) = DatabaseSize { tables: &tables, bytes, is_live_file: false }.census();
+            self.taker.add_content(&directory, modified, &census, [volatile_bytes, bytes]);
+        }
+        Some(self.taker.finish())
+    }
+}
