@@ -162,6 +162,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/status",
             "backup/swarm",
             "cli/commands/restore/plan.rs",
+            "audit/ordinary/contents.rs",
             "audit/ordinary/json.rs",
             "audit/render/json.rs",
             "audit/results/mod.rs",

@@ -15,6 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_history::Loss;
 use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller};
 
 use super::chains::{Chain, chains};
@@ -270,7 +271,8 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::PossibleLoss);
         }
 
-        candidates.retain(|newer| !newer.receipt.lacks_item_of(old));
+        let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
+        candidates.retain(|newer| !lacks_item(&newer.receipt, old, latest.map(|latest| &latest.receipt)));
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),
@@ -338,4 +340,15 @@ fn has_shrunk(newer: &Receipt, old: &Receipt) -> bool {
         _ => (newer.bytes, old.bytes),
     };
     is_much_smaller(new_bytes, old_bytes)
+}
+
+/// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact
+/// `latest` backup does not list it, because it was accepted, was displaced by later losses, or has ended.
+fn lacks_item(newer: &Receipt, old: &Receipt, latest: Option<&Receipt>) -> bool {
+    let latest = latest.filter(|latest| latest.baseline.is_some());
+    let still_counts = |loss: &Loss| {
+        let is_same = |later: &Loss| later.last == loss.last || later.name == loss.name;
+        latest.is_none_or(|latest| latest.protected_losses().any(is_same))
+    };
+    newer.protected_losses().any(|loss| old.sequence <= loss.last.sequence && still_counts(loss))
 }

@@ -168,6 +168,9 @@ impl Baseline {
                 absence.backups = absence.backups.saturating_add(1);
                 absence.has_rest = now.is_some();
                 tracked.item.is_minor |= moved == Some(Move::Possible);
+            } else if census.is_incremental {
+                // The item is unchanged.
+                tracked.streak = tracked.streak.saturating_add(1);
             }
             changed.push((name.clone(), Some(tracked)));
         }

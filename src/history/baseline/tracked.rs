@@ -84,7 +84,7 @@ impl Tracked {
         self.last = None;
     }
 
-    /// Whether too little is left in `now`. The smaller of the last two amounts counts, so the end of a peak is no loss.
+    /// Whether too little is left in `now`. The smaller of the last two amounts counts, which ignores a peak.
     pub(super) fn has_collapsed(&self, now: &Item, is_size_known: bool) -> bool {
         if now.kind == ItemKind::Database || now.count.is_some() != self.item.count.is_some() {
             return now.amount() == 0;

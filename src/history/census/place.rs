@@ -27,10 +27,6 @@ pub(super) struct Level {
 }
 
 impl Place {
-    pub(super) fn is_at(&self, directory: &[u8]) -> bool {
-        self.path == directory
-    }
-
     pub(super) fn move_to(&mut self, directory: &[u8]) {
         let is_shared = |level: &&Level| {
             directory.get(..level.path_end) == self.path.get(..level.path_end)

@@ -1,6 +1,6 @@
 //! Adds up the members of an archive while they are read, in bounded memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use veritar_core::normalized;
 
@@ -14,6 +14,9 @@ use super::sketch::short_hash;
 
 const MAX_DIRECTORIES: usize = 256;
 
+/// The memory for [`CensusTaker::pending`].
+const MAX_PENDING_BYTES: usize = 256 << 10;
+
 /// The newest of several copies is known for this many names.
 const MAX_COPIES: usize = 1024;
 
@@ -24,8 +27,10 @@ const MANY_FILES: usize = 5;
 #[derive(Debug, Default)]
 pub struct CensusTaker {
     place: Place,
-    /// The files in `place` that have not been added to `directories` yet.
-    pending: Item,
+    /// The files that have not been added to `directories` yet, by the path of their directory. Naming a directory and
+    /// its parents is too slow to repeat for each file.
+    pending: HashMap<Vec<u8>, Item>,
+    pending_bytes: usize,
     directories: Selection<MAX_DIRECTORIES>,
     databases: Selection<MAX_DATABASES>,
     tables: Selection<MAX_TABLES>,
@@ -41,17 +46,31 @@ impl CensusTaker {
     /// Adds a regular file or a hard link.
     pub fn add_file(&mut self, path: &[u8], bytes: u64) {
         let path = normalized(path);
-        let name = self.enter_directory_of(&path);
-        let is_in_volatile = self.place.innermost().is_volatile();
-        if is_in_volatile || is_volatile_file(name) {
-            self.volatile_bytes = self.volatile_bytes.saturating_add(bytes);
-            if !is_in_volatile {
-                return;
-            }
+        let (directory, name) = split_path(&path);
+        let files = match self.pending.get_mut(directory) {
+            Some(files) => files,
+            None => self.begin_directory(directory),
+        };
+        let is_volatile = files.is_volatile || is_volatile_file(name);
+        if is_volatile == files.is_volatile {
+            *files.count.get_or_insert(0) += 1;
+            files.bytes = files.bytes.saturating_add(bytes);
+            files.names.add(short_hash(name));
         }
-        *self.pending.count.get_or_insert(0) += 1;
-        self.pending.bytes = self.pending.bytes.saturating_add(bytes);
-        self.pending.names.add(short_hash(name));
+        if is_volatile {
+            self.volatile_bytes = self.volatile_bytes.saturating_add(bytes);
+        }
+    }
+
+    fn begin_directory(&mut self, directory: &[u8]) -> &mut Item {
+        if self.pending_bytes > MAX_PENDING_BYTES {
+            self.add_pending();
+        }
+        self.pending_bytes += directory.len() + size_of::<(Vec<u8>, Item)>();
+        self.place.move_to(directory);
+        self.pending
+            .entry(directory.to_vec())
+            .or_insert(Item { is_volatile: self.place.innermost().is_volatile(), ..Item::default() })
     }
 
     /// Adds a file that an incremental archive only lists.
@@ -64,8 +83,10 @@ impl CensusTaker {
     /// Says that the content of a file is unknown.
     pub fn add_unread(&mut self, path: &[u8]) {
         let path = normalized(path);
-        let name = String::from_utf8_lossy(self.enter_directory_of(&path));
+        let (directory, name) = split_path(&path);
+        let name = String::from_utf8_lossy(name);
         if may_hold_items(&name) {
+            self.place.move_to(directory);
             let item = Item { kind: ItemKind::Unread, ..Item::default() };
             let census = Census { items: BTreeMap::from([(String::new(), item)]), ..Census::default() };
             self.add_below(&name, i64::MIN, &census);
@@ -75,7 +96,9 @@ impl CensusTaker {
     /// Adds the census of a member that is a database or an archive. `volatile_bytes` of its `bytes` are volatile.
     pub fn add_content(&mut self, path: &[u8], modified: i64, inner: &Census, [volatile_bytes, bytes]: [u64; 2]) {
         let path = normalized(path);
-        let name = String::from_utf8_lossy(self.enter_directory_of(&path));
+        let (directory, name) = split_path(&path);
+        let name = String::from_utf8_lossy(name);
+        self.place.move_to(directory);
         let role = self.place.innermost().role;
         let Some(whole) = inner.items.get("") else { return };
         let is_ignored = match whole.kind {
@@ -133,27 +156,18 @@ impl CensusTaker {
         self.is_incremental |= inner.is_incremental;
     }
 
-    /// Returns the file name in `path`.
-    fn enter_directory_of<'p>(&mut self, path: &'p [u8]) -> &'p [u8] {
-        let mut parts = path.rsplitn(2, |byte| *byte == b'/');
-        let (name, directory) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-        if !self.place.is_at(directory) {
-            self.add_pending();
-            self.place.move_to(directory);
-        }
-        name
-    }
-
     fn add_pending(&mut self) {
-        if self.pending.count.is_none() {
-            return;
-        }
-        let files = Item { is_volatile: self.place.innermost().is_volatile(), ..std::mem::take(&mut self.pending) };
-        for (name, _) in
-            self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
-        {
-            if !self.directories.add(name, files) {
-                break;
+        self.pending_bytes = 0;
+        let in_order: BTreeMap<Vec<u8>, Item> =
+            self.pending.drain().filter(|(_, files)| files.count.is_some()).collect();
+        for (directory, files) in in_order {
+            self.place.move_to(&directory);
+            for (name, _) in
+                self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
+            {
+                if !self.directories.add(name, files) {
+                    break;
+                }
             }
         }
     }
@@ -183,4 +197,11 @@ impl CensusTaker {
         }
         (census, self.volatile_bytes)
     }
+}
+
+/// Returns the directory and the file name.
+fn split_path(path: &[u8]) -> (&[u8], &[u8]) {
+    let mut parts = path.rsplitn(2, |byte| *byte == b'/');
+    let name = parts.next().unwrap_or_default();
+    (parts.next().unwrap_or_default(), name)
 }

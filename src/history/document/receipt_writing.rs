@@ -76,10 +76,9 @@ impl Receipt {
         self.baseline = Some(baseline);
     }
 
-    /// Whether this backup lacks an item that the `older` one may be the last to have.
-    pub fn lacks_item_of(&self, older: &Self) -> bool {
-        let mut losses = self.baseline.iter().flat_map(|baseline| &baseline.losses);
-        losses.any(|loss| loss.is_protected && older.sequence <= loss.last.sequence)
+    /// Returns the items that this backup lacks, and whose last copy retention keeps.
+    pub fn protected_losses(&self) -> impl Iterator<Item = &Loss> {
+        self.baseline.iter().flat_map(|baseline| &baseline.losses).filter(|loss| loss.is_protected)
     }
 
     /// Records a fact about the backup, such as its host.

@@ -24,7 +24,7 @@ impl TableMeter {
     pub(super) fn add_part(&mut self, part: &DumpPart<'_>, offset: u64) {
         match part {
             DumpPart::Statement(start) if !start.starts_with(b"COPY ") => self.add_statement(start, offset),
-            DumpPart::Tokens(tokens, _) => {
+            DumpPart::Tokens(tokens @ [first, ..], _) if first.is("copy") => {
                 self.end_table(offset);
                 self.announced = None;
                 self.current = copied_table(tokens).map(|table| (table, offset));

@@ -368,6 +368,8 @@ fn receipts_have_all_fields_of_their_schema() {
     // Receipts of the first release lack some.
     let required = schema["required"].as_array().unwrap().iter().map(|key| key.as_str().unwrap().to_owned());
     let later = [
+        "baseline",
+        "stable_bytes",
         "content_bytes",
         "earlier_content_bytes",
         "encryption_header",

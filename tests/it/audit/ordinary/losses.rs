@@ -4,10 +4,11 @@ use serde_json::Value;
 use veritar_core::{TableSize, TableSizes};
 use veritar_history::{Baseline, CensusTaker, DatabaseSize, ItemChoices, Sighting};
 
+use super::steps::{MARIADB, POSTGRES, has_postgres};
 use super::{AUDIT, audit, json_of};
-use crate::support::by_tier;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
+use crate::support::{by_tier, program};
 
 /// Creates the directory `site`.
 const SITE: &str = r#"mkdir -p b site/{app,uploads,cache}; seq 30000 > site/app/code
@@ -68,6 +69,8 @@ fn stored_results_remember_a_loss_and_unread_members_are_none() {
     assert_eq!(shell.ok(&format!("{AUDIT} --results r --quiet --skip-content '*.db'")), "");
     shell.ok("tar --exclude=*.db --exclude=cache -cf b/site-2030-01-04.tar site");
     let (exit, report) = audit(&shell, "--results r --watch-item site/cache");
+    let findings = report["series"][0]["findings"].to_string();
+    assert!(findings.contains("loss/database") && findings.contains("loss/directory"), "{findings}");
     assert_eq!((exit, lost_names(&report["series"][0]["lost_items"])), (1, vec!["site/shop.db", "site/cache"]));
 }
 
@@ -135,4 +138,54 @@ fn a_full_census_is_bounded_and_reports_only_true_losses() {
     for loss in &baseline.losses {
         assert!(lost.iter().any(|name| name == loss.name.trim_start_matches("db.sql/")), "{loss:?}");
     }
+}
+
+/// Runs `dump` before and after `change`, and returns the names that each series has lost.
+fn lost_on_server(server: &str, dump: &str, change: &str) -> Vec<String> {
+    let night = |day| format!("mkdir -p b/2030-01-0{day}; (cd b/2030-01-0{day}; {dump})");
+    let shell = Shell::new(&format!("{server}\n{}; {change}; {}", night(3), night(4)));
+    let report = audit(&shell, "").1;
+    let describe = |series: &Value| {
+        format!("{}: {}", series["name"].as_str().unwrap(), lost_names(&series["lost_items"]).join(" "))
+    };
+    report["series"].as_array().unwrap().iter().map(describe).collect()
+}
+
+#[test]
+#[ignore = "nightly: starts a PostgreSQL server"]
+fn lost_tables_are_found_in_all_formats_of_postgres() {
+    if !has_postgres("lost_tables_are_found_in_all_formats_of_postgres") {
+        return;
+    }
+    let tables = r#"psql -q shop -c 'create table "Users" as select generate_series(1, 99)'; createdb -T shop wiki"#;
+    let dump = "pg_dumpall > all.sql; pg_dump -Fc shop > custom.dump; pg_dump -Fd shop -f directory; tar -cf site.tar custom.dump
+        pg_dump --inserts shop > inserts.sql; pg_dump shop | gzip > plain.sql.gz; pg_dump -Ft shop > tarred.tar";
+    let lost =
+        lost_on_server(&format!("{POSTGRES}{tables}"), dump, r#"psql -q shop -c 'truncate "Users"'; dropdb wiki"#);
+    let expected = [
+        "all.sql: wiki shop/Users",
+        "custom.dump: Users",
+        "directory: Users",
+        "inserts.sql: Users",
+        "plain.sql.gz: Users",
+        "site: custom.dump/Users",
+        "tarred: Users",
+    ];
+    assert_eq!(lost, expected);
+}
+
+#[test]
+#[ignore = "nightly: starts a MariaDB server"]
+fn lost_tables_are_found_in_dumps_of_mariadb() {
+    if !program("lost_tables_are_found_in_dumps_of_mariadb", "mariadb-install-db") {
+        return;
+    }
+    let tables = "mariadb shop -e 'create table `my users` select * from seq_1_to_999; create database wiki; create table wiki.pages select 1 x'";
+    let dump = "mariadb-dump -A > all.sql; mariadb-dump shop > one.sql; mariadb-dump -c --skip-extended-insert shop > rows.sql";
+    let lost = lost_on_server(
+        &format!("{MARIADB}{tables}"),
+        dump,
+        "mariadb shop -e 'delete from `my users` where seq > 9; drop database wiki'",
+    );
+    assert_eq!(lost, ["all.sql: wiki shop/my users", "one.sql: my users", "rows.sql: my users"]);
 }

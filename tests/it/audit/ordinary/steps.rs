@@ -60,7 +60,7 @@ fn incremental_backups_come_back_with_their_full_backup() {
 }
 
 /// Defines `server NAME`, which starts a new PostgreSQL server and directs the clients to it.
-const POSTGRES: &str = r#"
+pub(super) const POSTGRES: &str = r#"
     PATH=$(ls -d /usr/lib/postgresql/*/bin | tail -1):$PATH
     as_owner() { if test "$(id -u)" = 0; then setpriv --reuid nobody --regid nogroup --clear-groups "$@"; else "$@"; fi; }
     chmod 755 .; mkdir -m 777 pg
@@ -78,7 +78,7 @@ const POSTGRES: &str = r#"
     goods() { psql -At "$1" -c "select count(*), (select tableowner from pg_tables where tablename = 'goods') from goods"; }
 "#;
 
-fn has_postgres(test: &str) -> bool {
+pub(super) fn has_postgres(test: &str) -> bool {
     let is_installed = std::path::Path::new("/usr/lib/postgresql").is_dir();
     if !is_installed {
         report_missing_program(test, "initdb");
@@ -121,7 +121,7 @@ fn postgres_dumps_come_back_on_a_new_server() {
 }
 
 /// Starts a MariaDB server with two rows in the database `shop`, and directs the clients to it.
-const MARIADB: &str = r#"
+pub(super) const MARIADB: &str = r#"
     PATH=$PATH:/usr/sbin
     mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
     mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
