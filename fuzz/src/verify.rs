@@ -5,7 +5,7 @@ use veritar_core::code::Severity;
 use veritar_envelope::TrustPolicy;
 use veritar_io::Source;
 use veritar_report::{ArchiveReport, report_document, write_text};
-use veritar_verify::{Archive, Error, Outcome, ReadOptions, Verdict, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, Error, Outcome, ReadOptions, Verdict, VerifyOptions, verify};
 
 use crate::pieces::{pieces, whole};
 use crate::{limits, secrets};
@@ -40,7 +40,7 @@ fn outcome(source: Box<dyn Source>, threads: usize) -> Outcome {
         },
         ..VerifyOptions::default()
     };
-    match verify_with_facts(Archive::from_source("input.tar", source), &options, &mut secrets()) {
+    match verify(Archive::from_source("input.tar", source), &options, &mut secrets()) {
         Ok(outcome) => outcome,
         Err(error @ (Error::Unaccounted { .. } | Error::Input { .. })) => panic!("{error}"),
         Err(error) => panic!("{error:?}"),
@@ -49,7 +49,7 @@ fn outcome(source: Box<dyn Source>, threads: usize) -> Outcome {
 
 /// Writes all reports. Text from the archive must be escaped in them.
 fn check_reports(outcome: Outcome) {
-    let results = [ArchiveReport::Outcome(Box::new(outcome))];
+    let results = [ArchiveReport::Outcome(Box::new(outcome.into()))];
     let mut text = Vec::new();
     write_text(&mut text, &results, true).expect("memory can be written");
     let text = String::from_utf8(text).expect("reports are text");

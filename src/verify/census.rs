@@ -49,6 +49,8 @@ impl MemberCensus {
             self.taker.add_file(entry.path, self.bytes);
             if entry.kind == EntryKind::Hardlink {
                 self.taker.add_unread(entry.path);
+            } else if entry.size == 0 {
+                self.taker.add_empty(entry.path, self.modified);
             } else if matches!(entry.path, [.., b't' | b'z' | b'4']) {
                 self.add_data_file(entry.path);
             }

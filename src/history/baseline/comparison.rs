@@ -140,7 +140,8 @@ impl Baseline {
     fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
         // In a backup of logs, nothing is volatile.
         let is_all_volatile = self.items.values().all(|tracked| tracked.item.is_volatile);
-        let mut moves = Moves { before: &self.items, census, taken: BTreeSet::new() };
+        let mut moves =
+            Moves { before: &self.items, census, is_second_backup: self.backups == 1, taken: BTreeSet::new() };
         let mut changed = Vec::new();
         for (name, tracked) in &self.items {
             // A directory that takes the name of a database does not replace it.

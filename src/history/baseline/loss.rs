@@ -113,7 +113,7 @@ impl Loss {
             }
         });
         finding.fix = Some(format!(
-            "Keep that archive, and check the source and the backup job. If the change is intended, add `{}`.",
+            "Keep {last}, and check the source and the backup job. If the change is intended, add `{}`.",
             self.option()
         ));
         finding
@@ -121,8 +121,9 @@ impl Loss {
 
     /// Describes the loss in one line that stays the same in later backups, so that it is new only once.
     pub fn warning(&self) -> String {
+        let hint = if self.is_sealed { "; `veritar audit` shows the name" } else { "" };
         format!(
-            "{}: {} {}, and was last in {}; if that is intended, run the backup once with `{}`",
+            "{}: {} {}, and was last in {}; if that is intended, run the backup once with `{}`{hint}",
             self.code().id,
             self.subject(),
             self.state().0,

@@ -20,6 +20,8 @@ pub(super) enum Move {
 pub(super) struct Moves<'a> {
     pub(super) before: &'a BTreeMap<String, Tracked>,
     pub(super) census: &'a Census,
+    /// Whether `before` comes from a single backup.
+    pub(super) is_second_backup: bool,
     /// The new databases and tables that already explain the absence of another.
     pub(super) taken: BTreeSet<&'a str>,
 }
@@ -76,7 +78,21 @@ impl Moves<'_> {
         let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
         let is_numbered = old.kind == ItemKind::Database && letters(name) == letters(successor);
         // A name that was in only one backup may be new in each.
-        Some(if (has_twin || is_numbered) && gone.streak > 1 { Move::Possible } else { Move::Certain })
+        let is_doubtful = if gone.streak > 1 { has_twin || is_numbered } else { has_twin && self.is_second_backup };
+        Some(if is_doubtful { Move::Possible } else { Move::Certain })
+    }
+
+    /// Whether another directory inside `parent` explains its growth. That directory is judged by itself.
+    fn has_grown_below(&self, parent: &str, gone: &str, old: &Item) -> bool {
+        let mut inside = self.census.items.iter().filter(|(name, item)| {
+            item.kind == ItemKind::Directory
+                && !item.is_volatile
+                && *name != gone
+                && ancestors(name).any(|own| own == parent)
+        });
+        inside.any(|(name, item)| {
+            are_alike(old.amount(), item.amount().saturating_sub(self.previous(name).map_or(0, Item::amount)))
+        })
     }
 
     fn have_files_moved(&self, name: &str, old: &Item) -> bool {
@@ -103,7 +119,12 @@ impl Moves<'_> {
                 && has_room
                 && old.names.resembles(item.names)
                 && more_files.saturating_mul(2) >= old.amount();
-            has_same_names || (are_alike(old.amount(), more_files) && are_alike(old.bytes, more_bytes))
+            // Files that have moved up, or into a larger directory, do not determine its smallest hashes.
+            let is_merged = (files > 0 || is_parent)
+                && old.names.may_be_in(item.names)
+                && old.amount().abs_diff(more_files) <= 1
+                && are_alike(old.bytes, more_bytes);
+            has_same_names || (is_merged && !self.has_grown_below(other, name, old))
         })
     }
 }

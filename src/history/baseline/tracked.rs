@@ -86,12 +86,25 @@ impl Tracked {
 
     /// Whether too little is left in `now`. The smaller of the last two amounts counts, which ignores a peak.
     pub(super) fn has_collapsed(&self, now: &Item, is_size_known: bool) -> bool {
+        if self.is_lost() && !self.has_returned(now) {
+            return true;
+        }
+        if now.kind == ItemKind::Directory && now.count.is_none() && !is_size_known {
+            return false;
+        }
         if now.kind == ItemKind::Database || now.count.is_some() != self.item.count.is_some() {
             return now.amount() == 0;
         }
         let has_only_empty_files =
             is_size_known && now.kind != ItemKind::Table && now.bytes == 0 && self.item.bytes > 0;
         has_only_empty_files || now.amount().saturating_mul(LOST_FACTOR) <= self.before.unwrap_or(self.item.amount())
+    }
+
+    /// New uploads also arrive while a volume is not mounted, so some data in the same place is not enough.
+    fn has_returned(&self, now: &Item) -> bool {
+        let has_half =
+            now.count.is_some() != self.item.count.is_some() || now.amount().saturating_mul(2) >= self.item.amount();
+        has_half && self.item.names.may_be_in(now.names)
     }
 
     pub(super) fn is_severe(&self) -> bool {

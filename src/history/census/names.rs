@@ -23,6 +23,10 @@ pub(super) fn stable_name(name: &str) -> Cow<'_, str> {
     }
 
     let fields = SplitPath::of(name).fields;
+    // Without a date, a UUID more likely names a tenant than a run.
+    if matches!(fields[..], [only] if only.kind == FieldKind::Id && only.text.contains('-')) {
+        return Cow::Borrowed(name);
+    }
     let mut stable = String::new();
     let mut end = 0;
     let mut rest = &fields[..];
@@ -114,13 +118,23 @@ fn has_suffix(name: &str, suffixes: &[&str]) -> bool {
     name.split('.').skip(1).any(|suffix| suffixes.contains(&suffix))
 }
 
+/// Whether a file is named like a spare copy of a database, such as `shop.db.bak`.
+pub(super) fn is_spare_copy(name: &str) -> bool {
+    name.rsplit_once('.')
+        .is_some_and(|(stem, suffix)| ["bak", "old", "orig", "tmp"].contains(&suffix) && is_database_name(stem))
+}
+
+pub(super) fn is_database_name(name: &str) -> bool {
+    has_suffix(name, &DATABASE_SUFFIXES)
+}
+
 pub(super) fn is_archive_name(name: &str) -> bool {
     has_suffix(name, &ARCHIVE_SUFFIXES)
 }
 
 /// Whether a file is named like a database or an archive.
 pub(super) fn may_hold_items(name: &str) -> bool {
-    has_suffix(name, &DATABASE_SUFFIXES) || is_archive_name(name)
+    is_database_name(name) || is_archive_name(name)
 }
 
 #[cfg(test)]

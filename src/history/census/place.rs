@@ -53,7 +53,8 @@ impl Place {
         let is_year = is_number && component.len() == 4 && component.starts_with("20");
         let is_date = is_year || (is_number && parent.is_date && component.len() <= 2);
         let is_kept_year = is_year && parent.role == Some(Role::UserData);
-        let name = if is_date && !is_kept_year { "*".into() } else { stable_name(component) };
+        let is_release = is_number && self.name.ends_with("releases");
+        let name = if (is_date && !is_kept_year) || is_release { "*".into() } else { stable_name(component) };
 
         // Scripts often collect a backup in `/tmp` or `/var/tmp`, so a directory inside those is judged by itself.
         let is_staged = ["tmp", "var/tmp"].contains(&&*self.name);

@@ -39,6 +39,12 @@ impl Sketch {
         self.hashes().filter(|hash| other.0.contains(hash)).count() * 2 > self.hashes().count()
     }
 
+    /// Whether `larger` can include most of these names. It shows nothing about hashes above its own.
+    pub(crate) fn may_be_in(self, larger: Self) -> bool {
+        let [.., limit] = larger.0;
+        self.hashes().filter(|hash| *hash < limit && !larger.0.contains(hash)).count() * 2 <= self.hashes().count()
+    }
+
     fn hashes(self) -> impl Iterator<Item = u16> {
         self.0.into_iter().filter(|hash| *hash != UNUSED)
     }

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use veritar_core::normalized;
+use veritar_core::{TableSizes, normalized};
 
-use super::database::{MAX_DATABASES, MAX_TABLES};
+use super::database::{DatabaseSize, MAX_DATABASES, MAX_TABLES};
 use super::items::{Census, Item, ItemKind};
-use super::names::{is_archive_name, may_hold_items, stable_file_name};
+use super::names::{is_archive_name, is_database_name, is_spare_copy, may_hold_items, stable_file_name};
 use super::place::{Place, joined};
 use super::roles::{Role, is_volatile_database, is_volatile_file};
 use super::selection::{MAX_NAME_BYTES, Selection};
@@ -34,8 +34,8 @@ pub struct CensusTaker {
     directories: Selection<MAX_DIRECTORIES>,
     databases: Selection<MAX_DATABASES>,
     tables: Selection<MAX_TABLES>,
-    /// The time of the member that each name stands for. An archive can hold the dumps of several days.
-    copies: BTreeMap<String, i64>,
+    /// The time and the file name of the newest member for each name. An archive can hold the dumps of several days.
+    copies: BTreeMap<String, (i64, String)>,
     /// The first small SQLite files.
     small_files: Vec<String>,
     volatile_bytes: u64,
@@ -93,6 +93,14 @@ impl CensusTaker {
         }
     }
 
+    /// Says that a file has no content. If it is the newest of several dumps, the older ones must not stand in for it.
+    pub fn add_empty(&mut self, path: &[u8], modified: i64) {
+        if is_database_name(&String::from_utf8_lossy(split_path(path).1)) {
+            let (census, _) = DatabaseSize { tables: &TableSizes::default(), bytes: 0, is_live_file: false }.census();
+            self.add_content(path, modified, &census, [0, 0]);
+        }
+    }
+
     /// Adds the census of a member that is a database or an archive. `volatile_bytes` of its `bytes` are volatile.
     pub fn add_content(&mut self, path: &[u8], modified: i64, inner: &Census, [volatile_bytes, bytes]: [u64; 2]) {
         let path = normalized(path);
@@ -101,10 +109,13 @@ impl CensusTaker {
         self.place.move_to(directory);
         let role = self.place.innermost().role;
         let Some(whole) = inner.items.get("") else { return };
+        // A dump in a temporary directory was put there for the backup.
+        let is_staged = self.place.name().ends_with("tmp");
         let is_ignored = match whole.kind {
-            // A dump in a temporary directory was put there for the backup.
-            ItemKind::Database => whole.is_minor && (role == Some(Role::Volatile) || is_volatile_database(&name)),
-            _ => !is_archive_name(&name) || (role.is_some() && !self.place.name().ends_with("tmp")),
+            ItemKind::Database => {
+                whole.is_minor && ((role == Some(Role::Volatile) && !is_staged) || is_volatile_database(&name))
+            }
+            _ => !is_archive_name(&name) || (role.is_some() && !is_staged),
         };
         if is_ignored {
             return;
@@ -116,19 +127,21 @@ impl CensusTaker {
 
     fn add_below(&mut self, file_name: &str, modified: i64, inner: &Census) {
         let parent = joined(self.place.name(), &stable_file_name(file_name));
+        let age = (modified, file_name.chars().take(MAX_NAME_BYTES).collect());
         match self.copies.get_mut(&parent) {
-            Some(newest) if *newest > modified => return,
+            Some(newest) if *newest > age => return,
             Some(newest) => {
-                *newest = modified;
+                *newest = age;
                 self.directories.remove(&parent);
                 self.databases.remove(&parent);
                 self.tables.remove(&parent);
             }
             None if parent.len() > MAX_NAME_BYTES => return,
-            None => self.copies.extend((self.copies.len() < MAX_COPIES).then(|| (parent.clone(), modified))),
+            None => self.copies.extend((self.copies.len() < MAX_COPIES).then(|| (parent.clone(), age))),
         }
 
-        let is_foreign = matches!(self.place.innermost().role, Some(Role::Managed | Role::UserData));
+        let is_foreign =
+            matches!(self.place.innermost().role, Some(Role::Managed | Role::UserData)) || is_spare_copy(file_name);
         for (name, item) in &inner.items {
             let path = joined(&parent, name);
             let mut item = Item { has_plain_name: !may_hold_items(file_name), ..*item };
@@ -165,7 +178,9 @@ impl CensusTaker {
             for (name, _) in
                 self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
             {
-                if !self.directories.add(name, files) {
+                // `git gc` packs thousands of files into one.
+                let count = files.count.filter(|_| !name.trim_end_matches("/objects").ends_with(".git"));
+                if !self.directories.add(name, Item { count, ..files }) {
                     break;
                 }
             }

@@ -34,6 +34,8 @@ fn an_audit_names_what_was_lost_and_nothing_else() {
         ("sqlite3 site/shop.db 'DROP TABLE customers'", Some("site/shop.db/customers"), 0),
         (dump_again, Some("site/wiki-*.sql/authors"), 0),
         ("rm site/uploads/*", Some("site/uploads"), 0),
+        ("rm site/uploads/*; mkdir site/app/new; seq 50 | tee site/app/new/{1..20}.php", Some("site/uploads"), 0),
+        (": > site/wiki-2030-01-03.sql", Some("site/wiki-*.sql"), 1),
         ("rm site/cache/*; sqlite3 site/shop.db 'DELETE FROM sessions'", None, 0),
         ("sqlite3 site/shop.db 'ALTER TABLE customers RENAME TO clients'", None, 0),
         ("mv site/uploads site/app/media; mv site/shop.db site/app", None, 0),
@@ -106,6 +108,16 @@ fn retention_keeps_five_archives_for_directories_and_announces_the_next_to_go() 
         let output = shell.ok(&format!("rm -r site/d{lost}; {backup}"));
         assert_eq!(output.contains(&format!("{} is no longer kept", first.trim())), lost == 5, "{output}");
         assert_eq!(shell.ok("ls b/*.tar").lines().count(), 1 + lost.min(5));
+    }
+}
+
+#[test]
+fn a_few_new_files_do_not_end_a_loss() {
+    let backup = "veritar backup command --name app --path site --to b --unencrypted --keep-last 1";
+    let shell = Shell::new(&format!("{SITE}; {backup}; mv site/uploads away; {backup}; mkdir site/uploads"));
+    for (change, archives) in [("seq 9 | tee site/uploads/new{1..5}", 2), ("mv away/* site/uploads", 1)] {
+        shell.ok(&format!("{change}; {backup}"));
+        assert_eq!(shell.ok("ls b/*.tar").lines().count(), archives, "{change}");
     }
 }
 
