@@ -67,7 +67,8 @@ extraction_report() {
     veritar extract "$corpus/good/swarm.tgz" --to files --format json
 }
 repair_report() {
-    released repair --help | grep -q -e --format || return 0
+    # The report was released together with `extract`.
+    released extract --help > log || return 0
     head -c -20 "$corpus/good/swarm.tgz" > cut.tgz
     veritar repair cut.tgz --to repaired.tar --format json
 }

@@ -295,15 +295,15 @@ fn a_folder_stands_for_the_newest_archives() {
     std::fs::create_dir(&folder).unwrap();
     let output = rehearsals.run(&folder, &[]);
     assert!(output.status.code() == Some(3) && text(&output).contains("no archive was found"), "{}", text(&output));
-    std::fs::write(folder.join("swarm-1.tgz"), "damaged, but older").unwrap();
-    let older = std::fs::File::options().write(true).open(folder.join("swarm-1.tgz")).unwrap();
+    std::fs::write(folder.join("backup-1.tgz"), "damaged, but older").unwrap();
+    let older = std::fs::File::options().write(true).open(folder.join("backup-1.tgz")).unwrap();
     older.set_modified(std::time::SystemTime::now() - Duration::from_secs(60)).unwrap();
-    std::fs::write(folder.join("swarm-2.tgz"), std::fs::read(at("kept/swarm-20.10.24.tgz")).unwrap()).unwrap();
+    std::fs::write(folder.join("backup-2.tgz"), std::fs::read(at("kept/swarm-20.10.24.tgz")).unwrap()).unwrap();
     let report = rehearsals.path("report.json");
     let report = format!("json={}", report.to_str().unwrap());
     for _ in 0..2 {
         let output = rehearsals.run(&folder, &["--report", &report]);
         let said = text(&output);
-        assert!(output.status.code() == Some(0) && !said.contains("swarm-1.tgz"), "{said}");
+        assert!(output.status.code() == Some(0) && !said.contains("backup-1.tgz"), "{said}");
     }
 }
