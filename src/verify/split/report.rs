@@ -1,7 +1,4 @@
-//! Reports the parts of a split archive, and the problems that their names and sizes show.
-//!
-//! The names are stored in the [details](crate::Layer::details) of the innermost layer. A new field in [`Outcome`]
-//! would break programs that build that struct with a literal.
+//! Reports the missing, doubtful and damaged parts of a split archive.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped};
