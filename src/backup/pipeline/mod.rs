@@ -281,7 +281,7 @@ fn run(
         }
         if let Some(outcome) = &result.outcome {
             let is_secret = is_encrypted(outcome) || !result.receipt.is_unencrypted();
-            let baseline = succession::baseline(series, directory);
+            let baseline = succession::baseline(series, directory, options, context);
             result.receipt.compare(baseline, outcome.facts.census.as_deref(), is_secret, &options.items);
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.

@@ -3,7 +3,8 @@
 //! A *series* consists of the successive backups of the same thing. The *secrets* of a backup are the passphrases and
 //! keys that are needed to restore it.
 
-use veritar_core::{escaped_path, escaped_short};
+use veritar_verify::verify_with_facts;
+use veritar_core::{KnownSecrets, escaped_path, escaped_short};
 use veritar_history::Baseline;
 use veritar_history::document::{Overall, Receipt};
 
@@ -46,11 +47,35 @@ pub(super) fn join_series(
     Ok(series)
 }
 
-/// Reads the baseline of the latest good backup that has one.
-pub(super) fn baseline(series: &JoinedSeries, directory: &TargetDirectory) -> Baseline {
-    let mut with_baseline =
-        series.receipts.iter().rev().filter(|receipt| receipt.has_passed() && receipt.baseline.is_some());
-    with_baseline.find_map(|receipt| directory.full_receipt(&receipt.archive)?.baseline).unwrap_or_default()
+/// Returns the baseline after the latest good backup.
+///
+/// Earlier releases took no census. If one of them made the latest backup, that archive or chain is read here, because
+/// retention could otherwise delete the last copy of an item that the new backup lacks.
+pub(super) fn baseline(
+    series: &JoinedSeries,
+    directory: &TargetDirectory,
+    options: &BackupOptions,
+    context: &BackupContext,
+) -> Baseline {
+    let newest_first = || series.receipts.iter().rev().filter(|receipt| receipt.has_passed());
+    let mut with_baseline = newest_first().filter(|receipt| receipt.baseline.is_some());
+    let stored = with_baseline.find_map(|receipt| directory.full_receipt(&receipt.archive)?.baseline);
+    let mut baseline = stored.unwrap_or_default();
+
+    let mut unread: Vec<&Receipt> = newest_first().take_while(|receipt| receipt.baseline.is_none()).collect();
+    if let Some(full) = unread.iter().position(|receipt| !receipt.may_be_incremental()) {
+        unread.truncate(full + 1);
+    }
+    for earlier in unread.into_iter().rev().take_while(|_| context.check_stop().is_ok()) {
+        let Some(archive) = options.target.archive(&earlier.archive) else { continue };
+        context.notify(&format!("reading {} to compare its contents", escaped_short(earlier.archive.as_bytes())));
+        let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
+        let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
+        let Ok(verified) = verify_with_facts(archive, &options.verify, &mut secrets) else { continue };
+        let census = verified.facts.census.as_deref();
+        earlier.add_to_baseline(&mut baseline, census, !earlier.is_unencrypted(), &options.items);
+    }
+    baseline
 }
 
 /// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets

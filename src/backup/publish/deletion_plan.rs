@@ -214,6 +214,8 @@ struct WitnessConditions<'a> {
     previous_hosts: BTreeMap<&'a str, &'a str>,
     /// This is set if the user accepted a change of secret with an earlier release of veritar.
     released: Option<ReleasedSecrets<'a>>,
+    /// The receipts that have a baseline, oldest first.
+    compared: Vec<&'a Receipt>,
 }
 
 impl<'a> WitnessConditions<'a> {
@@ -234,7 +236,19 @@ impl<'a> WitnessConditions<'a> {
             }
         }
 
-        Self { decisions, previous_hosts, released: ReleasedSecrets::new(archives, decisions, series) }
+        let compared = archives.iter().map(|archive| &archive.receipt).filter(|receipt| receipt.baseline.is_some());
+        let released = ReleasedSecrets::new(archives, decisions, series);
+        Self { decisions, previous_hosts, released, compared: compared.collect() }
+    }
+
+    /// Returns the receipt that lists what `backup` lacks. An earlier release lists nothing, so its backups are assumed
+    /// to lack what their predecessor did.
+    fn with_losses(&self, backup: &'a Receipt) -> &'a Receipt {
+        if backup.baseline.is_some() {
+            return backup;
+        }
+        let is_earlier = |other: &&Receipt| other.order_in_series() < backup.order_in_series();
+        self.compared.iter().copied().rfind(is_earlier).unwrap_or(backup)
     }
 
     /// Looks for a witness for `old` among `survivors`, which are the newer archives that are kept, newest first.
@@ -272,7 +286,11 @@ impl<'a> WitnessConditions<'a> {
         }
 
         let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
-        candidates.retain(|newer| !lacks_item(&newer.receipt, old, latest.map(|latest| &latest.receipt)));
+        candidates.retain(|newer| !lacks_item(self.with_losses(&newer.receipt), old, latest.map(|latest| &latest.receipt)));
+        if old.protected_losses().next().is_some() {
+            // The losses would be forgotten with this receipt, unless a newer one carries them on.
+            candidates.retain(|newer| self.with_losses(&newer.receipt).archive != old.archive);
+        }
         let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),

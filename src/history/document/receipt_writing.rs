@@ -55,6 +55,20 @@ impl Receipt {
         is_encrypted: bool,
         choices: &ItemChoices,
     ) {
+        self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
+        self.warnings.extend(baseline.reported().take(MAX_LOSS_WARNINGS).map(Loss::warning));
+        if let Some(oldest) = baseline.next_to_release() {
+            self.add_warning(format!(
+                "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
+                 `veritar series --hold` if you need it",
+                escaped(oldest.archive.as_bytes())
+            ));
+        }
+        self.baseline = Some(baseline);
+    }
+
+    /// Adds the `census` of this backup to `baseline`.
+    pub fn add_to_baseline(&self, baseline: &mut Baseline, census: Option<&Census>, is_encrypted: bool, choices: &ItemChoices) {
         if is_encrypted || census.is_some_and(|census| census.is_confidential) {
             baseline.seal(&blake3::hash(format!("{} {}", self.secret_id(), self.created).as_bytes()).to_hex());
         }
@@ -65,15 +79,6 @@ impl Receipt {
                 choices,
             );
         }
-        self.warnings.extend(baseline.reported().take(MAX_LOSS_WARNINGS).map(Loss::warning));
-        if let Some(oldest) = baseline.next_to_release() {
-            self.add_warning(format!(
-                "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
-                 `veritar series --hold` if you need it",
-                escaped(oldest.archive.as_bytes())
-            ));
-        }
-        self.baseline = Some(baseline);
     }
 
     /// Returns the items that this backup lacks, and whose last copy retention keeps.

@@ -112,6 +112,21 @@ fn retention_keeps_five_archives_for_directories_and_announces_the_next_to_go() 
 }
 
 #[test]
+fn receipts_without_a_census_do_not_cost_the_last_copy() {
+    let backup = "veritar backup command --name app --path site --to b --unencrypted";
+    let forget = r#"python3 -c 'import json, sys
+receipt = json.load(open(sys.argv[1])); del receipt["baseline"]; json.dump(receipt, open(sys.argv[1], "w"))
+' $(ls -t b/*.manifest.json | sed -n 1p)"#;
+    let shell = Shell::new(&format!("{SITE}; {backup}; {forget}; rm site/uploads/*"));
+    let first = shell.ok("ls b/*.tar");
+    let prune = "veritar prune b --keep-last 1";
+    for step in [format!("{backup} --keep-last 1"), format!("{backup}; {forget}; {prune}; {prune}")] {
+        shell.ok(&step);
+        assert!(shell.ok("ls b/*.tar").contains(&first), "{step}");
+    }
+}
+
+#[test]
 fn a_few_new_files_do_not_end_a_loss() {
     let backup = "veritar backup command --name app --path site --to b --unencrypted --keep-last 1";
     let shell = Shell::new(&format!("{SITE}; {backup}; mv site/uploads away; {backup}; mkdir site/uploads"));
