@@ -36,7 +36,7 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
             report.has(theirs.len())?;
         }
         Work::TestZip => report.has(theirs.lines().filter(|line| line.trim_start().starts_with("testing:")).count())?,
-        Work::CheckDump => same(&[report.file.as_deref()], &[theirs.split(' ').next()])?,
+        Work::CheckFile => same(&[report.file.as_deref()], &[theirs.split(' ').next()])?,
         Work::BackUp(_) | Work::Extract => {}
     }
     if row.input.is_large() && row.input != Input::Large {
@@ -84,8 +84,8 @@ impl Report {
     /// Runs the same command as for the measurement, but with a JSON report. The archive must pass.
     fn of(store: &Store, work: Work, input: Input) -> Result<Self, Box<dyn Error>> {
         let rules: &[&str] = match work {
-            Work::Judge | Work::CheckDump => &[],
-            Work::Defaults | Work::TestZip => &["--allow-unknown"],
+            Work::Judge => &[],
+            Work::Defaults | Work::TestZip | Work::CheckFile => &["--allow-unknown"],
             Work::NoRules => &["--rules", "none"],
             _ => &["--rules", BY_PATH],
         };

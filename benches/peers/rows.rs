@@ -29,8 +29,8 @@ pub(crate) enum Work {
     Defaults,
     /// The same, but without the built-in rule sets.
     NoRules,
-    /// veritar checks an SQL dump with its default options. The other program only hashes the file.
-    CheckDump,
+    /// veritar checks a file with its default options. The other program only hashes the file.
+    CheckFile,
     /// veritar checks a zip file with its default options, and so hashes it and its members. unzip checks the CRCs.
     TestZip,
     /// veritar checks the archive with the matching built-in rule set and its probes. The other program only decrypts
@@ -73,15 +73,18 @@ pub(crate) const ROWS: &[Row] = &[
     without_goal("json-no-rules", Input::Files(Tree::Json), Work::NoRules),
     row("notes", Input::Files(Tree::Notes), Work::Defaults, 2.0),
     without_goal("notes-no-rules", Input::Files(Tree::Notes), Work::NoRules),
-    row("system", Input::Files(Tree::System), Work::Defaults, 1.0),
-    without_goal("large", Input::Large, Work::Defaults),
-    without_goal("large-gz", Input::Gzip, Work::Defaults),
-    without_goal("large-gpg", Input::Gpg, Work::Defaults),
-    without_goal("sql-copy", Input::Sql(Dump::Copy), Work::CheckDump),
-    without_goal("sql-inserts", Input::Sql(Dump::Inserts), Work::CheckDump),
-    without_goal("sql-mysql", Input::Sql(Dump::Mysql), Work::CheckDump),
+    row("system", Input::Files(Tree::System), Work::Defaults, 1.1),
+    row("large", Input::Large, Work::Defaults, 1.0),
+    // At most 10 % slower.
+    row("large-openssl", Input::Large, Work::CheckFile, 0.91),
+    row("large-gz", Input::Gzip, Work::Defaults, 1.8),
+    row("large-zst", Input::Zstd, Work::Defaults, 1.6),
+    row("large-gpg", Input::Gpg, Work::Defaults, 1.8),
+    without_goal("sql-copy", Input::Sql(Dump::Copy), Work::CheckFile),
+    without_goal("sql-inserts", Input::Sql(Dump::Inserts), Work::CheckFile),
+    without_goal("sql-mysql", Input::Sql(Dump::Mysql), Work::CheckFile),
     row("list", Input::Many, Work::Names, 3.0),
-    row("plain", Input::Large, Work::Members, 2.2),
+    row("plain", Input::Large, Work::Members, 3.0),
     without_goal("plain+file", Input::Large, Work::MembersAndFile),
     row("many", Input::Many, Work::Members, 2.5),
     row("gz", Input::Gzip, Work::Members, 1.8),
@@ -122,7 +125,8 @@ impl Row {
             Work::MembersAndFile => &["verify", "--rules", BY_PATH],
             Work::Defaults | Work::TestZip => &["verify", "--allow-unknown"],
             Work::NoRules => &["verify", "--rules", "none"],
-            Work::Judge | Work::CheckDump => &["verify"],
+            Work::CheckFile if self.input == Input::Large => &["verify", "--allow-unknown"],
+            Work::Judge | Work::CheckFile => &["verify"],
             Work::BackUp(sealed) => return back_up(store, sealed),
             Work::Extract => return veritar(store, &["extract", "--to", EXTRACTED], self.input).into_folder(EXTRACTED),
         };
@@ -138,7 +142,7 @@ impl Row {
             Work::BackUp(sealed) => return vec![pack(store, sealed)],
             Work::Names => vec![vec!["tar", "-tf", file], vec!["bsdtar", "-tf", file]],
             Work::Members | Work::MembersAndFile | Work::Defaults | Work::NoRules => vec![mtree(&from)],
-            Work::CheckDump => vec![vec!["openssl", "sha256", "-r", file]],
+            Work::CheckFile => vec![vec!["openssl", "sha256", "-r", file]],
             Work::TestZip => vec![vec!["unzip", "-t", file]],
             Work::Judge => vec![vec!["tar", "-t"]],
             Work::Extract => {

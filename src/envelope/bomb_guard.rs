@@ -5,11 +5,18 @@
 //! little of the allowance, because they need no memory and little time, and healthy archives contain disk images and
 //! databases that are full of them.
 
+use std::sync::LazyLock;
+
+use bytes::Bytes;
 use veritar_core::{DecoderMeter, Limits, to_u64};
+use veritar_io::CHUNK_BYTES;
 
 /// The cost of zeros is divided by this number. A gigabyte of zeros takes a second, whereas a gigabyte of keys and
 /// certificates takes up to half a minute to check.
 const ZEROS_DIVISOR: u64 = 32;
+
+/// A chunk of zeros that all decompressors share, so that they need not write one.
+pub(crate) static ZERO_CHUNK: LazyLock<Bytes> = LazyLock::new(|| vec![0; CHUNK_BYTES].into());
 
 /// Counts the input and output of one decompressor.
 #[derive(Debug)]
@@ -86,7 +93,7 @@ impl BombGuard {
 /// Whether all bytes are equal. They are usually zeros, or the value that an erased device returns.
 fn is_uniform(bytes: &[u8]) -> bool {
     // Comparing the slice with itself shifted by one byte compiles to a `memcmp`, which stops at the first difference.
-    bytes.get(1..).is_some_and(|rest| bytes.get(..rest.len()) == Some(rest))
+    std::ptr::eq(bytes, &ZERO_CHUNK[..]) || bytes.get(1..).is_some_and(|rest| bytes.get(..rest.len()) == Some(rest))
 }
 
 #[cfg(test)]

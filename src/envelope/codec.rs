@@ -11,15 +11,16 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{CappedFindings, Depth, Finding, Limits, Location, escaped, to_u64};
+use veritar_core::{
+    CappedFindings, Depth, Finding, Limits, Location, escaped, is_record_padding, is_usual_record_padding, to_u64,
+};
 use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source, leading_zeros};
 
-use crate::bomb_guard::BombGuard;
+use crate::bomb_guard::{BombGuard, ZERO_CHUNK};
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::mangled;
 use crate::sniff::sniff;
-use veritar_core::{is_record_padding, is_usual_record_padding};
 
 /// Input is given to a decoder in windows that end at multiples of this offset, regardless of how it was split into
 /// chunks. Some libraries delay output depending on where their input ends. Fixed windows make that delay the same in
@@ -47,6 +48,11 @@ pub(crate) trait Codec: Send {
     /// Decodes the next piece of the format and writes its content to `output`. Each call must consume input, write
     /// output, change the codec's state or end the stream, or it would be repeated forever.
     fn step(&mut self, context: &mut DecoderContext, output: &mut PooledBuffer) -> io::Result<()>;
+
+    /// Consumes the next block if it is known to consist of zeros without decoding it, and returns their number.
+    fn skip_zero_block(&mut self, _context: &mut DecoderContext) -> io::Result<usize> {
+        Ok(0)
+    }
 
     /// Parameters for the report, in a fixed order.
     fn details(&self, context: &DecoderContext) -> Vec<(&'static str, String)>;
@@ -84,7 +90,7 @@ pub(crate) fn open<C: Codec + 'static>(
         copied_from: None,
         ended: false,
     };
-    Box::new(BufferedSource::new(Decompressor { codec, format, context, output_bytes: 0 }))
+    Box::new(BufferedSource::new(Decompressor { codec, format, context, output_bytes: 0, skipped_zeros: 0 }))
 }
 
 struct Decompressor<C> {
@@ -92,6 +98,33 @@ struct Decompressor<C> {
     format: Format,
     context: DecoderContext,
     output_bytes: u64,
+    /// The zeros that the codec has skipped, and that come next in the output.
+    skipped_zeros: usize,
+}
+
+impl<C: Codec> Decompressor<C> {
+    /// Takes up to `wanted` zeros that need no decoding, and returns their number.
+    fn take_zeros(&mut self, wanted: usize) -> io::Result<usize> {
+        while self.skipped_zeros < wanted
+            && let zeros @ 1.. = self.codec.skip_zero_block(&mut self.context)?
+        {
+            self.skipped_zeros = self.skipped_zeros.saturating_add(zeros);
+        }
+        let taken = self.skipped_zeros.min(wanted);
+        self.skipped_zeros = self.skipped_zeros.saturating_sub(taken);
+        Ok(taken)
+    }
+
+    /// Counts a chunk that was decoded from the input since `start`. Limits are checked per full chunk, so that the
+    /// offset of the finding does not depend on the input's chunks.
+    fn count(&mut self, chunk: Bytes, start: u64) -> Bytes {
+        self.output_bytes = self.output_bytes.saturating_add(to_u64(chunk.len()));
+        let end = self.context.position();
+        if let Err(message) = self.context.bomb_guard.check(end.saturating_sub(start), &chunk) {
+            self.context.stop(&code::LIMIT_REACHED, end, message);
+        }
+        chunk
+    }
 }
 
 impl<C: Codec> ChunkStream for Decompressor<C> {
@@ -102,7 +135,13 @@ impl<C: Codec> ChunkStream for Decompressor<C> {
         let mut buffer = OUTPUT_BUFFERS.buffer();
         let start = self.context.position();
         while !self.context.ended && !buffer.free().is_empty() {
+            let zeros = self.take_zeros(buffer.free().len())?;
             match self.context.copied_from {
+                None if zeros == CHUNK_BYTES => return Ok(Some(self.count(ZERO_CHUNK.clone(), start))),
+                None if zeros > 0 => {
+                    buffer.free().get_mut(..zeros).unwrap_or_default().fill(0);
+                    buffer.advance(zeros);
+                }
                 None => self.codec.step(&mut self.context, &mut buffer)?,
                 Some(_) => self.context.copy_input(&mut buffer)?,
             }
@@ -110,16 +149,7 @@ impl<C: Codec> ChunkStream for Decompressor<C> {
                 self.context.is_initramfs = buffer.as_ref().starts_with(INITRAMFS_MAGIC);
             }
         }
-        self.output_bytes = self.output_bytes.saturating_add(to_u64(buffer.used()));
-        // Limits are checked per full buffer, so that the offset of the finding does not depend on the input's chunks.
-        let end = self.context.position();
-        if buffer.used() == 0 {
-            return Ok(None);
-        }
-        if let Err(message) = self.context.bomb_guard.check(end.saturating_sub(start), buffer.as_ref()) {
-            self.context.stop(&code::LIMIT_REACHED, end, message);
-        }
-        Ok(Some(buffer.freeze()))
+        Ok((buffer.used() > 0).then(|| self.count(buffer.freeze(), start)))
     }
 }
 

@@ -2,17 +2,20 @@
 //! *window* is the earlier content that a block can copy from.
 //!
 //! Frame and block headers are parsed here, so that the report can show them and limits apply before a window is
-//! allocated. The reference library gets a minimal frame header, then one complete block at a time, then the checksum.
-//! An error therefore shows which of them is wrong, and the output does not depend on how the input is split into
-//! chunks. Dictionaries and the formats before version 0.8 are not supported.
+//! allocated. The reference library gets a minimal frame header, and then one complete block at a time. The checksum is
+//! computed here. An error therefore shows which of them is wrong, and the output does not depend on how the input is
+//! split into chunks. Dictionaries and the formats before version 0.8 are not supported.
 
+use std::hash::Hasher as _;
 use std::io;
 
+use twox_hash::XxHash64;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, Limits, to_u64, to_usize};
 use veritar_io::PooledBuffer;
 use zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer, ResetDirective};
 
+use crate::bomb_guard::ZERO_CHUNK;
 use crate::codec::{self, Codec, DecoderContext, MemberFormat};
 use crate::frames::FrameCounts;
 use crate::layer::Layer;
@@ -42,6 +45,7 @@ pub fn open_zstd(inner: Box<dyn Layer>, depth: Depth, limits: &Limits) -> Box<dy
     let zstd = Zstd {
         max_window_bytes: limits.decoder_memory,
         decoder: None,
+        checksum: None,
         state: State::BetweenFrames,
         window_bytes: 0,
         content_size: None,
@@ -78,20 +82,22 @@ struct ZstdFrame {
     dictionary: u32,
     /// Decompressed bytes so far.
     written: u64,
+    /// The zeros that the latest run-length blocks in a row have produced.
+    zero_run: u64,
 }
 
 /// The result of one call of the library.
 struct DecodeStep {
     consumed: usize,
     written: usize,
-    /// The frame is complete, and its checksum matches.
-    is_frame_end: bool,
 }
 
 struct Zstd {
     max_window_bytes: u64,
     /// One decoder for all frames, created for the first.
     decoder: Option<DCtx<'static>>,
+    /// The checksum of the current frame so far, if it has one.
+    checksum: Option<XxHash64>,
     state: State,
     /// The largest window of any frame.
     window_bytes: u64,
@@ -105,9 +111,30 @@ impl Codec for Zstd {
         self.state = match self.state {
             State::BetweenFrames => self.between_frames(context)?,
             State::InBlock { frame, consumed } => self.read_block(frame, consumed, context, output)?,
-            State::AwaitingChecksum(frame) => self.read_checksum(frame, context, output)?,
+            State::AwaitingChecksum(frame) => self.read_checksum(frame, context)?,
         };
         Ok(())
+    }
+
+    /// Once the library's buffer of two windows has only zeros, a further run of zeros cannot change its state.
+    fn skip_zero_block(&mut self, context: &mut DecoderContext) -> io::Result<usize> {
+        let State::InBlock { frame, consumed: 0 } = &mut self.state else { return Ok(0) };
+        if frame.zero_run / 2 < frame.window_bytes.saturating_add(to_u64(MAX_BLOCK_BYTES)) {
+            return Ok(0);
+        }
+        let &[low, middle, high, 0] = context.peek(4)? else { return Ok(0) };
+        let header = u32::from_le_bytes([low, middle, high, 0]);
+        let size = to_usize(header >> 3);
+        let is_inner_run = header & 7 == RUN_LENGTH_BLOCK << 1;
+        if !is_inner_run || size > to_usize(frame.window_bytes).min(MAX_BLOCK_BYTES) {
+            return Ok(0);
+        }
+        context.skip(4)?;
+        frame.written = frame.written.saturating_add(to_u64(size));
+        if let Some(checksum) = &mut self.checksum {
+            checksum.write(ZERO_CHUNK.get(..size).unwrap_or_default());
+        }
+        Ok(size)
     }
 
     fn details(&self, context: &DecoderContext) -> Vec<(&'static str, String)> {
@@ -155,11 +182,12 @@ impl Zstd {
             Some(decoder) => decoder,
             none => none.insert(DCtx::try_create().ok_or(io::ErrorKind::OutOfMemory)?),
         };
-        if !descriptor.is_some_and(|descriptor| start_frame(decoder, descriptor, frame.has_checksum)) {
+        if !descriptor.is_some_and(|descriptor| start_frame(decoder, descriptor)) {
             let message = format!("window of {window_bytes} bytes is not supported by the decoder");
             context.stop(&code::WRAPPER_UNSUPPORTED, offset, message);
             return Ok(State::BetweenFrames);
         }
+        self.checksum = frame.has_checksum.then(XxHash64::default);
         context.skip(frame.header_bytes)?;
         Ok(State::InBlock { frame, consumed: 0 })
     }
@@ -205,6 +233,8 @@ impl Zstd {
         if consumed < block_bytes || output.free().is_empty() {
             return Ok(State::InBlock { frame, consumed });
         }
+        let is_zeros = kind == RUN_LENGTH_BLOCK && block.last() == Some(&0);
+        frame.zero_run = if is_zeros { frame.zero_run.saturating_add(to_u64(size)) } else { 0 };
         context.skip(block_bytes)?;
         let is_last_block = header & 1 != 0;
         Ok(if is_last_block { self.end_blocks(frame, offset, context) } else { State::InBlock { frame, consumed: 0 } })
@@ -214,8 +244,11 @@ impl Zstd {
     fn decode(&mut self, input: &[u8], output: &mut PooledBuffer) -> Option<DecodeStep> {
         let mut from = InBuffer::around(input);
         let mut to = OutBuffer::around(output.free());
-        let missing_bytes = self.decoder.as_mut()?.decompress_stream(&mut to, &mut from).ok()?;
-        let step = DecodeStep { consumed: from.pos(), written: to.pos(), is_frame_end: missing_bytes == 0 };
+        self.decoder.as_mut()?.decompress_stream(&mut to, &mut from).ok()?;
+        let step = DecodeStep { consumed: from.pos(), written: to.pos() };
+        if let Some(checksum) = &mut self.checksum {
+            checksum.write(to.as_slice());
+        }
         output.advance(step.written);
         Some(step)
     }
@@ -240,19 +273,14 @@ impl Zstd {
         State::BetweenFrames
     }
 
-    fn read_checksum(
-        &mut self,
-        frame: ZstdFrame,
-        context: &mut DecoderContext,
-        output: &mut PooledBuffer,
-    ) -> io::Result<State> {
+    fn read_checksum(&mut self, frame: ZstdFrame, context: &mut DecoderContext) -> io::Result<State> {
         let offset = context.position();
         let Some(stored) = context.peek(4)?.first_chunk::<4>().copied() else {
             context.fail_truncated("a zstd frame checksum")?;
             return Ok(State::BetweenFrames);
         };
         context.skip(4)?;
-        if !self.decode(&stored, output).is_some_and(|step| step.is_frame_end) {
+        if !self.checksum.take().is_some_and(|checksum| checksum.finish().to_le_bytes().starts_with(&stored)) {
             let message = format!(
                 "checksum mismatch in zstd frame {} of {} decompressed bytes, expected {:08x}",
                 context.member_count(),
@@ -272,11 +300,10 @@ fn window_size(descriptor: u8) -> u64 {
     eighth.saturating_mul(u64::from(descriptor & 7).saturating_add(8))
 }
 
-/// Starts a frame in the library with a header that has only a window size and the checksum flag. False if the library
-/// rejects it.
-fn start_frame(decoder: &mut DCtx<'_>, descriptor: u8, has_checksum: bool) -> bool {
+/// Starts a frame in the library with a header that has only a window size. False if the library rejects it.
+fn start_frame(decoder: &mut DCtx<'_>, descriptor: u8) -> bool {
     let window_log = window_size(descriptor).next_power_of_two().trailing_zeros();
-    let header = [0x28, 0xB5, 0x2F, 0xFD, u8::from(has_checksum) << 2, descriptor];
+    let header = [0x28, 0xB5, 0x2F, 0xFD, 0, descriptor];
     let mut from = InBuffer::around(&header);
     decoder.reset(ResetDirective::SessionOnly).is_ok()
         && decoder.set_parameter(DParameter::WindowLogMax(window_log)).is_ok()
@@ -318,6 +345,14 @@ impl ZstdFrame {
         };
         let dictionary = u32::try_from(dictionary).ok()?;
         let has_checksum = descriptor & 4 != 0;
-        Some(Ok(Self { header_bytes: offset, window_bytes, content_size, has_checksum, dictionary, written: 0 }))
+        Some(Ok(Self {
+            header_bytes: offset,
+            window_bytes,
+            content_size,
+            has_checksum,
+            dictionary,
+            written: 0,
+            zero_run: 0,
+        }))
     }
 }

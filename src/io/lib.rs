@@ -42,6 +42,7 @@
 
 mod parallel;
 mod path;
+mod sha256;
 mod source;
 #[cfg(feature = "tls")]
 mod tls;
@@ -50,12 +51,12 @@ pub use parallel::map_in_parallel;
 pub use path::{
     ArchivePath, Child, StoredObject, file_version, hash_file_times, hash_file_times_if_exists, read_up_to,
 };
+pub use sha256::{LaneGain, Sha256};
 pub use source::{
     BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, MemorySource, Object,
     ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS,
-    Scratch, SizedFile, Source, SourceReader, SplitSource, Upload, WARM_PIECE_BYTES, chunk_channel,
-    for_each_warm_piece, leading_zeros, modified_time, open_file, prefetch, prefetch_next_piece, touch_pages,
-    whole_content, zeros,
+    Scratch, SizedFile, Source, SourceReader, SplitSource, Upload, chunk_channel, for_each_warm_piece, leading_zeros,
+    modified_time, open_file, prefetch, touch_pages, whole_content, zeros,
 };
 #[cfg(feature = "tls")]
 pub use tls::tls_provider;

@@ -3,8 +3,8 @@
 //! The probe *defines* the path and the digest, which makes them names that references can lead to. It does not hash
 //! the content itself, because its caller computes the SHA-256 of every member anyway.
 
-use sha2::{Digest as _, Sha256};
 use veritar_core::{base_name, code, to_u64};
+use veritar_io::Sha256;
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
@@ -84,7 +84,7 @@ impl Probe for ContentDigest {
 
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
-        result.define_digest(&self.0.finalize().into());
+        result.define_digest(&self.0.finish());
         result
     }
 }

@@ -29,6 +29,14 @@ pub(crate) fn leading_bytes(glob: &str) -> (Vec<ByteSet>, &[u8]) {
     (sets, rest)
 }
 
+/// Returns the bytes with which a name can end. `rest` comes from [`leading_bytes`], and may be like `*[0-9]`.
+pub(crate) fn last_byte(rest: &[u8]) -> ByteSet {
+    match rest.strip_prefix(b"*").and_then(first_set) {
+        Some((set, [])) => set,
+        _ => ByteSet::Any,
+    }
+}
+
 fn first_set(glob: &[u8]) -> Option<(ByteSet, &[u8])> {
     match glob {
         [b'?', rest @ ..] => Some((ByteSet::Any, rest)),

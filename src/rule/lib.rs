@@ -100,7 +100,7 @@ pub use catalog::{
 pub use directory::BackupDirectory;
 pub use draft::{Draft, DraftError, DraftInfo, DraftMode, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
 pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
-pub use evaluator::{ProbeRequest, RuleEvaluator};
+pub use evaluator::{Claims, ProbeRequest, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
 pub use parse::{parse_rules, parse_rules_with};
 pub use problem::{Problems, RuleErrors, RuleProblem};

@@ -14,16 +14,21 @@ const MAX_DATA_FILES: usize = 1 << 14;
 /// Data files with longer paths are not measured.
 const MAX_DATA_PATH_BYTES: usize = MAX_PATH_BYTES / 16;
 
+/// The member whose content is added next.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct CurrentFile {
+    modified: i64,
+    bytes: u64,
+    /// Whether a probe has already counted it.
+    is_counted: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct MemberCensus {
     taker: CensusTaker,
     /// The last directory, to which a listing of unchanged files belongs.
     directory: Vec<u8>,
-    /// The time and the size of the current member.
-    modified: i64,
-    bytes: u64,
-    /// Whether a probe has already counted the current member.
-    is_counted: bool,
+    pub(crate) current: CurrentFile,
     is_single_file: bool,
     /// The census and the volatile bytes of a single file.
     only_database: Option<(Census, u64)>,
@@ -43,14 +48,14 @@ impl MemberCensus {
         if entry.kind == EntryKind::Directory {
             clipped_path(entry.path).clone_into(&mut self.directory);
         } else if entry.kind.is_file() || entry.kind == EntryKind::Hardlink {
-            self.modified = entry.mtime.seconds;
-            self.bytes = known_size(entry.size).unwrap_or_default();
-            self.is_counted = false;
-            self.taker.add_file(entry.path, self.bytes);
+            self.current.modified = entry.mtime.seconds;
+            self.current.bytes = known_size(entry.size).unwrap_or_default();
+            self.current.is_counted = false;
+            self.taker.add_file(entry.path, self.current.bytes);
             if entry.kind == EntryKind::Hardlink {
                 self.taker.add_unread(entry.path);
             } else if entry.size == 0 {
-                self.taker.add_empty(entry.path, self.modified);
+                self.taker.add_empty(entry.path, self.current.modified);
             } else if matches!(entry.path, [.., b't' | b'z' | b'4']) {
                 self.add_data_file(entry.path);
             }
@@ -58,14 +63,14 @@ impl MemberCensus {
     }
 
     fn add_data_file(&mut self, path: &[u8]) {
-        if has_rows(base_name(path), self.bytes) != Some(true) {
+        if has_rows(base_name(path), self.current.bytes) != Some(true) {
             return;
         }
         let path = normalized(path);
         let plain =
             [&b".gz"[..], b".zst", b".lz4"].iter().find_map(|suffix| path.strip_suffix(*suffix)).unwrap_or(&path);
         if self.data_files.len() < MAX_DATA_FILES && plain.len() <= MAX_DATA_PATH_BYTES {
-            self.data_files.insert(plain.to_vec(), self.bytes);
+            self.data_files.insert(plain.to_vec(), self.current.bytes);
         } else {
             self.lacks_data_files = true;
         }
@@ -90,37 +95,40 @@ impl MemberCensus {
             })
         };
         let keys = keys();
-        let Some(tables) = result.tables.as_deref().or(keys.as_ref()).filter(|_| !self.is_counted) else { return };
-        self.is_counted = true;
+        let Some(tables) = result.tables.as_deref().or(keys.as_ref()).filter(|_| !self.current.is_counted) else {
+            return;
+        };
+        self.current.is_counted = true;
 
         if tables.listed.iter().any(|table| table.file.is_some()) {
             let path = normalized(path);
             let directory = path.strip_suffix(base_name(&path)).unwrap_or_default().to_vec();
             if self.dump_directories.iter().map(|(.., tables)| tables.listed.len()).sum::<usize>() < MAX_DATA_FILES {
-                self.dump_directories.push((directory, self.modified, tables.clone()));
+                self.dump_directories.push((directory, self.current.modified, tables.clone()));
             }
             return;
         }
         // The size of a compressed dump is not known in advance.
-        let bytes = tables.listed.iter().map(|table| table.bytes).fold(0, u64::saturating_add).max(self.bytes);
+        let bytes = tables.listed.iter().map(|table| table.bytes).fold(0, u64::saturating_add).max(self.current.bytes);
         let (census, volatile_bytes) =
             DatabaseSize { tables, bytes, is_live_file: fact("journal-mode").is_some() }.census();
         if self.is_single_file {
             self.only_database = Some((census, volatile_bytes));
         } else {
-            self.taker.add_content(path, self.modified, &census, [volatile_bytes, self.bytes]);
+            self.taker.add_content(path, self.current.modified, &census, [volatile_bytes, self.current.bytes]);
         }
     }
 
     /// Adds the current member, which was verified like an archive.
     pub(crate) fn add_inner(&mut self, path: &[u8], inner: &Facts) {
         let Some(census) = &inner.census else { return self.add_unread(path) };
-        self.is_counted = true;
+        self.current.is_counted = true;
         // The member may be compressed, so its volatile content is converted to a share of its size.
         let volatile = u128::from(inner.volatile_bytes.unwrap_or_default());
         let total = volatile + census.items.get("").map_or(0, |whole| u128::from(whole.bytes));
-        let share = (volatile * u128::from(self.bytes)).checked_div(total).and_then(|share| share.try_into().ok());
-        self.taker.add_content(path, self.modified, census, [share.unwrap_or(0), self.bytes]);
+        let share =
+            (volatile * u128::from(self.current.bytes)).checked_div(total).and_then(|share| share.try_into().ok());
+        self.taker.add_content(path, self.current.modified, census, [share.unwrap_or(0), self.current.bytes]);
     }
 
     /// Returns the census and the size of the volatile content, unless the input is a single file without tables.

@@ -94,6 +94,8 @@ pub struct ArchiveReader {
     /// The findings and facts that have been collected so far.
     outcome: ReadOutcome,
     digests: ArchiveDigests,
+    /// The algorithms of `digests`.
+    hashes: HashAlgorithms,
     records: Vec<Record>,
     limits: Limits,
     salvage: bool,
@@ -214,6 +216,7 @@ impl ArchiveReader {
             salvaged,
             outcome,
             digests,
+            hashes,
             records,
             limits,
             salvage: options.salvage,
@@ -329,6 +332,19 @@ impl ArchiveReader {
     /// Whether the content is a single file, such as a database or a dump. It is read like an archive with one member.
     pub(crate) fn is_single_file(&self) -> bool {
         matches!(self.kind, ContentKind::File(_))
+    }
+
+    /// Whether the members are slices of a file that is mapped or in memory.
+    pub fn has_mapped_members(&self) -> bool {
+        self.kind != ContentKind::Zip && self.stack.as_ref().is_some_and(|stack| stack.layer.is_in_memory())
+    }
+
+    /// Returns the digests of the file, if that is its own only member and they will include `hashes`.
+    pub(crate) fn digests_of_only_member(&self, hashes: HashAlgorithms) -> Option<ArchiveDigests> {
+        // The member of an etcd snapshot can end before the file does.
+        let is_whole_file = matches!(self.kind, ContentKind::File(file) if file != SingleFile::EtcdSnapshot);
+        let is_plain = self.formats().is_empty() && !self.salvage;
+        (is_whole_file && is_plain && self.hashes | hashes == self.hashes).then(|| self.digests.clone())
     }
 
     /// Whether there is a tar to walk.

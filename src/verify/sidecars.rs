@@ -183,7 +183,7 @@ pub(crate) fn add_members(
         }
 
         if let Some(content) = content_check.end(true).and_then(|result| result.content) {
-            evaluator.add_content_result(&path, 0, content);
+            evaluator.add_content_result(&path, 0, evaluator.claims(), content);
         }
         for (request, probe) in requests.iter().zip(probes) {
             let result = Arc::new(probe.finish());

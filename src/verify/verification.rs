@@ -256,7 +256,7 @@ pub(crate) fn new_verifier<'s>(
         evaluator.set_restore_time(time);
     }
 
-    let mut verifier = Verifier::new(evaluator, options, limits, secrets, reader.is_single_file());
+    let mut verifier = Verifier::new(evaluator, options, limits, secrets, reader);
     if reader.is_by_duplicity() {
         verifier.check_content_only_below(DUPLICITY_COMPLETE_FILES);
     }

@@ -17,9 +17,9 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use rayon::prelude::*;
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 use veritar_core::{code, escaped_short, hex};
 use veritar_history::document::Restored;
+use veritar_io::Sha256;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::unix_http::Server;
@@ -351,7 +351,7 @@ impl Client<'_> {
                 read => hasher.update(buffer.get(..read).unwrap_or_default()),
             }
         }
-        if format!("sha256:{}", hex(&hasher.finalize())) != digest {
+        if format!("sha256:{}", hex(&hasher.finish())) != digest {
             return Err(format!("layer {shown} does not match its digest"));
         }
         Ok(())
@@ -390,7 +390,7 @@ fn without_signatures(signed: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn digest_of(bytes: &[u8]) -> String {
-    format!("sha256:{}", hex(&Sha256::digest(bytes)))
+    format!("sha256:{}", hex(&Sha256::of(bytes)))
 }
 
 #[cfg(test)]

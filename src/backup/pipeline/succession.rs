@@ -3,10 +3,10 @@
 //! A *series* consists of the successive backups of the same thing. The *secrets* of a backup are the passphrases and
 //! keys that are needed to restore it.
 
-use veritar_verify::verify_with_facts;
 use veritar_core::{KnownSecrets, escaped_path, escaped_short};
 use veritar_history::Baseline;
 use veritar_history::document::{Overall, Receipt};
+use veritar_verify::verify_with_facts;
 
 use super::BackupOptions;
 use crate::context::BackupContext;

@@ -286,7 +286,8 @@ impl<'a> WitnessConditions<'a> {
         }
 
         let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
-        candidates.retain(|newer| !lacks_item(self.with_losses(&newer.receipt), old, latest.map(|latest| &latest.receipt)));
+        candidates
+            .retain(|newer| !lacks_item(self.with_losses(&newer.receipt), old, latest.map(|latest| &latest.receipt)));
         if old.protected_losses().next().is_some() {
             // The losses would be forgotten with this receipt, unless a newer one carries them on.
             candidates.retain(|newer| self.with_losses(&newer.receipt).archive != old.archive);

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crc_fast::{CrcAlgorithm, Digest as Crc};
-use sha2::{Digest as _, Sha256};
+use veritar_io::Sha256;
 
 /// The type of check in the stream flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -86,7 +86,7 @@ impl ContentCheck {
             Self::Skipped => true,
             Self::Crc32(crc) => u32::try_from(crc.finalize()).is_ok_and(|sum| stored == sum.to_le_bytes()),
             Self::Crc64(crc) => stored == crc.finalize().to_le_bytes(),
-            Self::Sha256(digest) => stored == digest.clone().finalize().as_slice(),
+            Self::Sha256(digest) => stored == digest.clone().finish(),
         }
     }
 }

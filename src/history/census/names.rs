@@ -18,7 +18,7 @@ const MIN_ID_CHARS: usize = 7;
 pub(super) fn stable_name(name: &str) -> Cow<'_, str> {
     let mut words = name.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
     let may_be_weekday = |word: &[u8]| (word.len() == 3 || word.ends_with(b"day")) && is_english_weekday(word);
-    if name.bytes().filter(u8::is_ascii_digit).count() < 2 && !words.any(may_be_weekday) {
+    if !may_have_changing_number(name.as_bytes()) && !words.any(may_be_weekday) {
         return Cow::Borrowed(name);
     }
 
@@ -43,6 +43,17 @@ pub(super) fn stable_name(name: &str) -> Cow<'_, str> {
         rest = rest.get(changing.max(1)..).unwrap_or_default();
     }
     Cow::Owned(stable + name.get(end..).unwrap_or_default())
+}
+
+/// Rules out most names without splitting them into fields: those with one short number, such as `dir123`.
+fn may_have_changing_number(name: &[u8]) -> bool {
+    let digits = name.iter().filter(|byte| byte.is_ascii_digit()).count();
+    let may_be_id = |word: &[u8]| word.len() >= MIN_ID_CHARS;
+    match digits {
+        0..2 => false,
+        2..4 => name.contains(&b'.') || name.split(|byte| !byte.is_ascii_hexdigit()).any(may_be_id),
+        _ => true,
+    }
 }
 
 /// Returns how many of the first of these adjacent fields are a date with its time, a version or an identifier.

@@ -15,7 +15,7 @@ use super::sketch::short_hash;
 const MAX_DIRECTORIES: usize = 256;
 
 /// The memory for [`CensusTaker::pending`].
-const MAX_PENDING_BYTES: usize = 256 << 10;
+const MAX_PENDING_BYTES: usize = 4 << 20;
 
 /// The newest of several copies is known for this many names.
 const MAX_COPIES: usize = 1024;
@@ -179,7 +179,7 @@ impl CensusTaker {
                 self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
             {
                 // `git gc` packs thousands of files into one.
-                let count = files.count.filter(|_| !name.trim_end_matches("/objects").ends_with(".git"));
+                let count = files.count.filter(|_| !name.strip_suffix("/objects").unwrap_or(name).ends_with(".git"));
                 if !self.directories.add(name, Item { count, ..files }) {
                     break;
                 }

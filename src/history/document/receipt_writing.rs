@@ -68,7 +68,13 @@ impl Receipt {
     }
 
     /// Adds the `census` of this backup to `baseline`.
-    pub fn add_to_baseline(&self, baseline: &mut Baseline, census: Option<&Census>, is_encrypted: bool, choices: &ItemChoices) {
+    pub fn add_to_baseline(
+        &self,
+        baseline: &mut Baseline,
+        census: Option<&Census>,
+        is_encrypted: bool,
+        choices: &ItemChoices,
+    ) {
         if is_encrypted || census.is_some_and(|census| census.is_confidential) {
             baseline.seal(&blake3::hash(format!("{} {}", self.secret_id(), self.created).as_bytes()).to_hex());
         }

@@ -66,7 +66,7 @@ pub struct BufferPool {
 
 /// The number of unused buffers that a pool keeps, because allocating a buffer costs more than filling it. This many
 /// are in use when all queues between a decoder and the hashing threads are full.
-const SPARE_BUFFERS: usize = 64;
+const SPARE_BUFFERS: usize = 128;
 
 impl BufferPool {
     /// Creates a pool whose buffers hold `buffer_bytes` each.

@@ -77,6 +77,9 @@ const KEPT_BYTES: usize = 32 << 20;
 /// while the others are idle.
 const RELEASED_BYTES: usize = 16 << 20;
 
+/// Workers that lag behind the reader map released pages again, so this many bytes are released repeatedly.
+const LAGGING_BYTES: usize = 320 << 20;
+
 /// Metadata that shows whether a file was changed or replaced.
 #[derive(PartialEq, Eq, Debug, Clone)]
 struct FileState {
@@ -161,7 +164,7 @@ impl MappedFile {
         let position = usize::try_from(self.view.position()).unwrap_or_default();
         let end = position.saturating_sub(KEPT_BYTES);
         if end.saturating_sub(self.released) >= RELEASED_BYTES && !self.is_shared.get() {
-            self.map.release(self.released..end);
+            self.map.release(self.released.saturating_sub(LAGGING_BYTES)..end);
             self.released = end;
         }
     }

@@ -29,7 +29,8 @@ pub use read_ahead::ReadAhead;
 pub use read_at::{ReadAt, SizedFile};
 pub use scratch::{Scratch, whole_content};
 pub use stream::ReaderStream;
-pub use warm_pieces::{WARM_PIECE_BYTES, for_each_warm_piece, prefetch_next_piece};
+pub use warm_pieces::for_each_warm_piece;
+pub(crate) use warm_pieces::{WARM_PIECE_BYTES, prefetch_next_piece};
 
 use std::io;
 

@@ -6,14 +6,14 @@
 use super::guarded_map::prefetch;
 
 /// The number of bytes that are hashed, and prefetched, at a time.
-pub const WARM_PIECE_BYTES: usize = 4 << 10;
+pub(crate) const WARM_PIECE_BYTES: usize = 4 << 10;
 
 /// The distance between the end of the current piece and the prefetched bytes. It is long enough for them to arrive in
 /// time, and short enough for them to stay in the cache.
 const LEAD_BYTES: usize = 2 << 10;
 
 /// Prefetches a piece near the start of `rest`, which holds all bytes after the current piece.
-pub fn prefetch_next_piece(rest: &[u8]) {
+pub(crate) fn prefetch_next_piece(rest: &[u8]) {
     prefetch::<WARM_PIECE_BYTES>(rest.get(LEAD_BYTES..).unwrap_or_default());
 }
 

@@ -3,8 +3,9 @@
 use md5::Md5;
 use sha1::Sha1;
 use sha2::digest::DynDigest;
-use sha2::{Sha224, Sha256, Sha384, Sha512};
+use sha2::{Sha224, Sha384, Sha512};
 use veritar_core::ChecksumAlgorithm;
+use veritar_io::Sha256;
 
 use crate::crc32c;
 
@@ -70,6 +71,7 @@ pub struct ChecksumHasher(Vec<(ChecksumAlgorithm, State)>);
 
 enum State {
     Crc32c(u32),
+    Sha256(Box<Sha256>),
     Digest(Box<dyn DynDigest + Send + Sync>),
 }
 
@@ -80,7 +82,7 @@ impl State {
             ChecksumAlgorithm::Md5 => Self::Digest(Box::<Md5>::default()),
             ChecksumAlgorithm::Sha1 => Self::Digest(Box::<Sha1>::default()),
             ChecksumAlgorithm::Sha224 => Self::Digest(Box::<Sha224>::default()),
-            ChecksumAlgorithm::Sha256 => Self::Digest(Box::<Sha256>::default()),
+            ChecksumAlgorithm::Sha256 => Self::Sha256(Box::default()),
             ChecksumAlgorithm::Sha384 => Self::Digest(Box::<Sha384>::default()),
             ChecksumAlgorithm::Sha512 => Self::Digest(Box::<Sha512>::default()),
         }
@@ -90,6 +92,7 @@ impl State {
         match self {
             // PostgreSQL writes a CRC in the byte order of its machine, which is nearly always little-endian.
             Self::Crc32c(checksum) => checksum.to_le_bytes().to_vec(),
+            Self::Sha256(hasher) => hasher.finish().to_vec(),
             Self::Digest(hasher) => hasher.finalize().into_vec(),
         }
     }
@@ -106,6 +109,7 @@ impl ChecksumHasher {
         for (_, state) in &mut self.0 {
             match state {
                 State::Crc32c(checksum) => *checksum = crc32c::append(*checksum, bytes),
+                State::Sha256(hasher) => hasher.update(bytes),
                 State::Digest(hasher) => hasher.update(bytes),
             }
         }

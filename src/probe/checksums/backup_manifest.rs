@@ -5,8 +5,8 @@
 //! separately and replaced by `0`. The remaining text, called the skeleton, is small and is parsed at the end.
 
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
 use veritar_core::{ChecksumAlgorithm, bytes_from_hex, hex};
+use veritar_io::Sha256;
 
 /// Maximum size of one file's object. Paths have at most 4 KiB.
 const MAX_OBJECT_BYTES: usize = 64 << 10;
@@ -203,6 +203,6 @@ impl ManifestDigest {
     }
 
     fn finish(self) -> Option<[u8; 32]> {
-        self.current.is_empty().then(|| self.hasher.finalize().into())
+        self.current.is_empty().then(|| self.hasher.finish())
     }
 }

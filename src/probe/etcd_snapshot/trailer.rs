@@ -2,8 +2,8 @@
 //! no use for that, because it covers the compressed bytes. The probes here therefore hash the content themselves.
 
 use flate2::{Decompress, FlushDecompress, Status};
-use sha2::{Digest as _, Sha256};
 use veritar_core::{code, to_usize};
+use veritar_io::Sha256;
 use weezl::LzwStatus;
 
 use super::DIGEST_BYTES;
@@ -32,7 +32,7 @@ impl Probe for TrailerProbe {
 
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
-        if !self.has_content || *self.sha256.finalize() != *self.tail {
+        if !self.has_content || self.sha256.finish() != *self.tail {
             let message = "the decompressed snapshot does not end with the SHA-256 of its content";
             result.add_fault(&code::ETCD_DIGEST, None, message);
         }

@@ -17,12 +17,11 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError};
 
 use bytes::Bytes;
-use sha2::{Digest as _, Sha256};
 use veritar_archive::{WalkOptions, detect_non_tar, walk_tar};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Budget, Depth, KnownSecrets, Limits, to_u64};
 use veritar_envelope::{Format, Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
-use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Source as _};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Sha256, Source as _, leading_zeros, zeros};
 
 use super::layer_members::{FileNames, LayerMembers};
 use super::{ImagePart, ImagePartKind};
@@ -266,6 +265,8 @@ impl Drop for ThreadSlot {
 struct HashingStream {
     layer: Box<dyn Layer>,
     sha256: Option<Sha256>,
+    /// The latest zeros. They are hashed only when they end, so a bomb that reaches a limit first costs no hashing.
+    unhashed_zeros: u64,
     budget: Budget,
     bytes: u64,
 }
@@ -275,7 +276,12 @@ impl ChunkStream for HashingStream {
         let chunk = self.layer.take(CHUNK_BYTES)?;
         self.bytes = self.bytes.saturating_add(chunk.as_ref().map_or(0, |chunk| to_u64(chunk.bytes.len())));
         if let (Some(chunk), Some(sha256)) = (&chunk, &mut self.sha256) {
-            sha256.update(&chunk.bytes);
+            if leading_zeros(&chunk.bytes) == chunk.bytes.len() {
+                self.unhashed_zeros = self.unhashed_zeros.saturating_add(to_u64(chunk.bytes.len()));
+            } else {
+                zeros(std::mem::take(&mut self.unhashed_zeros)).for_each(|piece| sha256.update(&piece));
+                sha256.update(&chunk.bytes);
+            }
             // Hashing is charged separately, because a run of zeros is cheap to decode but takes the usual time to
             // hash.
             self.budget.add_work(to_u64(chunk.bytes.len()).div_ceil(HASHED_BYTES_PER_WORK));
@@ -315,7 +321,6 @@ fn unpack(queue: Receiver<Bytes>, limits: &Limits, threads: usize) -> LayerConte
 
     let damage = common_refusal.or(members.damage.take());
     let fault = decoding_fault.or(damage.map(|message| (&code::IMAGE_LAYERS, message)));
-    let digest = if is_complete(&reports) { digest } else { TarDigest::Unknown };
     LayerContent {
         digest,
         fault,
@@ -339,8 +344,13 @@ fn read(
         Unwrapped::Unreadable(layers) => return Ok((TarDigest::Unknown, layers)),
     };
     let sha256 = (!stack.formats.is_empty()).then(Sha256::new);
-    let mut source =
-        BufferedSource::new(HashingStream { layer: stack.layer, sha256, budget: limits.budget().clone(), bytes: 0 });
+    let mut source = BufferedSource::new(HashingStream {
+        layer: stack.layer,
+        sha256,
+        unhashed_zeros: 0,
+        budget: limits.budget().clone(),
+        bytes: 0,
+    });
 
     // An empty layer consists of zeros, and has no members to walk.
     let is_empty = source.peek(TAR_BLOCK_BYTES)?.iter().take(TAR_BLOCK_BYTES).all(|byte| *byte == 0);
@@ -354,8 +364,16 @@ fn read(
 
     // The digest also covers whatever follows the end of the tar.
     while source.take(CHUNK_BYTES)?.is_some() {}
-    let HashingStream { layer, sha256, bytes, .. } = source.into_stream();
+    let HashingStream { layer, sha256, unhashed_zeros, bytes, .. } = source.into_stream();
     members.finish(bytes);
-    let digest = sha256.map_or(TarDigest::OfMember, |sha256| TarDigest::Known(sha256.finalize().into()));
-    Ok((digest, layer.close()?))
+    let reports = layer.close()?;
+    let digest = match sha256 {
+        _ if !is_complete(&reports) => TarDigest::Unknown,
+        None => TarDigest::OfMember,
+        Some(mut sha256) => {
+            zeros(unhashed_zeros).for_each(|piece| sha256.update(&piece));
+            TarDigest::Known(sha256.finish())
+        }
+    };
+    Ok((digest, reports))
 }

@@ -5,13 +5,14 @@
 
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, classify};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
-use veritar_envelope::TrustPolicy;
+use veritar_envelope::{Format, TrustPolicy};
 use veritar_history::document::Database;
 use veritar_history::suggests_data_loss;
-use veritar_io::{CHUNK_BYTES, Source};
+use veritar_io::{CHUNK_BYTES, MemorySource, Source};
 use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
 
@@ -93,6 +94,7 @@ impl InnerOptions {
 }
 
 /// A member to verify.
+#[derive(Clone)]
 pub(super) struct InnerArchive {
     pub(super) path: Vec<u8>,
     /// The kind of the member according to its first bytes, before any layer is removed.
@@ -118,6 +120,31 @@ impl InnerArchive {
         result.unwrap_or_else(|error| not_read(&error.to_string()))
     }
 
+    /// Whether the member is one intact layer around at most `max_bytes` of data that need no further check.
+    pub(super) fn is_ordinary_file(&self, content: Bytes, max_bytes: u64) -> bool {
+        let mut options = self.options.base.read.clone();
+        options.limits = options.limits.with_budget(Budget::default());
+        options.limits.layers = options.limits.layers.min(1);
+        if !(1..max_bytes).contains(&options.limits.output_bytes) {
+            options.limits.output_bytes = max_bytes;
+        }
+        let check = || -> Result<bool, Error> {
+            let member = Archive::of_member(Box::new(MemorySource::new(content)));
+            let secrets = &mut KnownSecrets::default();
+            let mut reader = ArchiveReader::open_layers(member, &options, secrets, GzipDecoding::Sequential)?;
+            let name = FileName::new(&self.path).inside_layers();
+            let is_gzip = reader.formats() == [Format::Gzip];
+            let head = reader.peek(HEAD_BYTES)?;
+            let kind = classify(name, head, ContentOrigin::Member);
+            if !is_gzip || is_container(kind) || kind == ContentKind::Zeros {
+                return Ok(false);
+            }
+            let result = with_layers(no_backup::result(kind, name, head), reader.close()?);
+            Ok(result.has_data && result.content.is_none() && result.counts == ContentCounts::CHECKED)
+        };
+        check().unwrap_or(false)
+    }
+
     fn try_verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<MemberResult, Error> {
         let mut options = self.options.base.read.clone();
         options.limits = options.limits.with_budget(self.budget.clone());
@@ -133,7 +160,7 @@ impl InnerArchive {
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, ContentOrigin::Member);
-        if matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::File(_)) {
+        if is_container(kind) {
             reader.set_content_kind(name, kind);
             return self.verify_container(reader, kind, secrets);
         }
@@ -264,6 +291,10 @@ impl InnerArchive {
         content.file = if let ContentKind::File(file) = kind { Some(file) } else { None };
         Ok(result)
     }
+}
+
+fn is_container(kind: ContentKind) -> bool {
+    matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::File(_))
 }
 
 /// Combines the result for decoded content with the findings of the layers around it. If a layer is damaged or could

@@ -11,6 +11,7 @@
 
 mod counts;
 mod databases;
+mod deferred;
 mod feed;
 mod inner_archive;
 mod no_backup;
@@ -23,7 +24,7 @@ use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFi
 use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
 use veritar_history::Facts;
 use veritar_history::document::Database;
-use veritar_io::zeros;
+use veritar_io::{MemorySource, zeros};
 use veritar_probe::{
     CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings, damage_probe, database_log_probe,
 };
@@ -37,6 +38,7 @@ use secrets::MemberSecrets;
 
 pub use counts::ContentCounts;
 pub(crate) use databases::DatabaseList;
+pub(crate) use deferred::{DeferredChecks, SmallGzip};
 
 /// The result for one member.
 #[derive(Default)]
@@ -183,6 +185,24 @@ impl<'s> ContentCheck<'s> {
             self.decide_by_collected_head();
         }
         matches!(self.state, CheckState::Probing(..) | CheckState::Opening(_))
+    }
+
+    /// Ends a complete member without a result, if [`DeferredChecks`] can check it.
+    pub(crate) fn defer(&mut self) -> Option<SmallGzip> {
+        let CheckState::Opening(feed) = &mut self.state else { return None };
+        let Feed::Collecting(archive, content) = &mut **feed else { return None };
+        let member = SmallGzip::take(archive, content)?;
+        self.state = CheckState::Idle;
+        Some(member)
+    }
+
+    /// Checks a deferred member that has turned out not to be ordinary.
+    pub(crate) fn check_deferred(&mut self, member: SmallGzip) -> MemberResult {
+        let source = Box::new(MemorySource::new(member.content));
+        match self.limits.budget().open_inner() {
+            Ok(budget) => InnerArchive { budget, ..member.archive }.verify(source, &mut self.secrets),
+            Err(reason) => not_read(&reason),
+        }
     }
 
     /// Ends the member. Returns `None` if no member was begun, or if `is_complete` is false.

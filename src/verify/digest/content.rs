@@ -3,8 +3,8 @@
 //! The content digest is one SHA-256 over the kind, path, size, link target and digests of each member, in order. It
 //! does not depend on compression, encryption, owners, modes or times.
 
-use sha2::{Digest as _, Sha256};
 use veritar_core::{Entry, EntryKind, hex_digits};
+use veritar_io::Sha256;
 
 use super::Digests;
 
@@ -55,8 +55,9 @@ impl ContentHasher {
 
     /// Returns the content digest of all members that were added.
     #[must_use]
-    pub fn finish(self) -> [u8; 32] {
-        self.sha256.chain_update(&self.lines).finalize().into()
+    pub fn finish(mut self) -> [u8; 32] {
+        self.sha256.update(&self.lines);
+        self.sha256.finish()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Computes the digests of members on a pool of workers while the archive is read.
 //!
-//! Small members are collected into batches, and a worker hashes two members of a batch at a time. A large member gets
+//! Small members are collected into batches, and a worker hashes the members of a batch together. A large member gets
 //! its own queue of pieces, which one worker at a time hashes in order. Each member has a *slot* for its result, so
 //! that results are returned in the order of the archive.
 //!
@@ -8,60 +8,21 @@
 //! queued, and refunded when it has been hashed. The reader blocks while the budget is used up.
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use veritar_archive::WorkerPool;
 use veritar_core::to_usize;
-use veritar_io::zeros;
+use veritar_io::{CHUNK_BYTES, zeros};
 
-use super::{DigestHasher, Digests, HashAlgorithms, sha256_of_each};
+use super::batch::{Batch, BatchSize, BatchedMember, HashedContent};
+use super::{DigestHasher, Digests, HashAlgorithms};
 
-/// Members up to this size are hashed in batches. Larger ones would hold too much memory until they are complete.
-const BATCHED_MEMBER_BYTES: u64 = 1 << 20;
-/// A batch is full at this size. It then usually has several members, so that two can be hashed together.
-const BATCH_BYTES: usize = 1 << 20;
-/// A batch is also full when it has this many members.
-const BATCH_MEMBERS: usize = 512;
-/// The memory that a batched member uses in addition to its content. If the input is a pipe, the content is a slice of
-/// a larger buffer. That buffer also holds the header and padding of the member, and is only freed with the slice.
-const BUFFERED_HEADER_BYTES: usize = 1 << 10;
 /// The maximum number of results that wait for an earlier one. Each takes about 250 bytes.
 const MAX_PENDING: usize = 1 << 14;
 /// The caller attaches a value, such as a path, to each member. This is the maximum total size of the values in all
 /// slots.
 const MAX_PENDING_BYTES: usize = 4 << 20;
-
-/// The content of a member that will be hashed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HashedContent {
-    /// The size of the content.
-    pub bytes: u64,
-    /// If this is set, [`Digests::sha256_before_trailer`] is also computed. It omits this many bytes at the end.
-    pub trailer_bytes: Option<u64>,
-}
-
-impl HashedContent {
-    /// Describes content of `bytes` bytes that has no trailer.
-    #[must_use]
-    pub fn new(bytes: u64) -> Self {
-        Self { bytes, trailer_bytes: None }
-    }
-
-    fn hasher(self, hashes: HashAlgorithms) -> DigestHasher {
-        match self.trailer_bytes {
-            Some(trailer) => DigestHasher::with_prefix(hashes, self.bytes.saturating_sub(trailer)),
-            None => DigestHasher::new(hashes),
-        }
-    }
-
-    fn hash(self, hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
-        let mut hasher = self.hasher(hashes);
-        pieces.iter().for_each(|piece| hasher.update(piece));
-        hasher.finish()
-    }
-}
 
 /// Computes the digests of members and returns them in the order of the archive. The caller attaches a value of type
 /// `T`, such as a path, to each member, and gets that value back with the digests.
@@ -70,52 +31,12 @@ pub struct MemberHasher<T> {
     workers: Option<WorkerPool>,
     results: Arc<Results<T>>,
     batch: Batch,
+    batch_size: BatchSize,
+    /// Whether the caller's thread hashes the batches of larger members.
+    keeps_large_batches: bool,
     current: CurrentMember,
     /// The number that the next member gets. Members are numbered from 0.
     next_number: u64,
-}
-
-/// Small members that one worker hashes together.
-#[derive(Default)]
-struct Batch {
-    /// The complete members.
-    members: Vec<BatchedMember>,
-    /// The content of all members in order, so that a member needs no allocation of its own.
-    pieces: Vec<Bytes>,
-    /// The size of the content of the complete members.
-    bytes: usize,
-}
-
-/// A small member that is hashed as part of a batch.
-struct BatchedMember {
-    number: u64,
-    content: HashedContent,
-    /// The position of its content in [`Batch::pieces`].
-    pieces: Range<usize>,
-}
-
-impl Batch {
-    fn pieces_of(&self, member: &BatchedMember) -> &[Bytes] {
-        &self.pieces[member.pieces.clone()]
-    }
-
-    /// The number of bytes that the batch holds of the budget.
-    fn charged_bytes(&self) -> usize {
-        self.bytes + self.members.len() * BUFFERED_HEADER_BYTES
-    }
-
-    /// Hashes all members. The faster method for pairs is used if only plain SHA-256 digests are needed.
-    fn hash(&self, hashes: HashAlgorithms) -> Vec<(u64, Option<Digests>)> {
-        let members = self.members.iter();
-        if hashes != HashAlgorithms::SHA256 || members.clone().any(|member| member.content.trailer_bytes.is_some()) {
-            let hash = |member: &BatchedMember| member.content.hash(hashes, self.pieces_of(member));
-            return members.map(|member| (member.number, Some(hash(member)))).collect();
-        }
-        let messages: Vec<&[Bytes]> = members.clone().map(|member| self.pieces_of(member)).collect();
-        let digests =
-            sha256_of_each(&messages).into_iter().map(|digest| Digests { sha256: Some(digest), ..Digests::default() });
-        members.zip(digests).map(|(member, digests)| (member.number, Some(digests))).collect()
-    }
 }
 
 /// The state of the member whose content is being passed in. The `u64` values are the number of that member.
@@ -232,9 +153,22 @@ impl<T: Send + 'static> MemberHasher<T> {
             workers,
             results: Arc::new(Results { pending: Mutex::new(pending), arrived: Condvar::new() }),
             batch: Batch::default(),
+            batch_size: BatchSize::for_stream(),
+            keeps_large_batches: false,
             current: CurrentMember::None,
             next_number: 0,
         }
+    }
+
+    /// Declares that all content is part of a mapped file, so that keeping it costs no memory.
+    pub fn expect_mapped_content(&mut self) {
+        self.batch_size = BatchSize::for_mapped_file();
+    }
+
+    /// Hashes the batches of larger members in the caller's thread, which has little else to do with them. On two
+    /// processors, that leaves one to the digest of the file, which takes longest.
+    pub(crate) fn keep_large_batches(&mut self) {
+        self.keeps_large_batches = true;
     }
 
     /// Starts a member.
@@ -265,17 +199,7 @@ impl<T: Send + 'static> MemberHasher<T> {
     /// Adds content to the current member.
     pub fn data(&mut self, bytes: &Bytes) {
         if let CurrentMember::Empty(number, content) = self.current {
-            match &self.workers {
-                None => self.current = CurrentMember::Local(number, Box::new(content.hasher(self.hashes))),
-                Some(_) if content.bytes <= BATCHED_MEMBER_BYTES => {
-                    let start = self.batch.pieces.len();
-                    self.current = CurrentMember::Batched(BatchedMember { number, content, pieces: start..start });
-                }
-                Some(workers) => {
-                    let queue = MemberQueue::new(number, content.hasher(self.hashes), workers.clone());
-                    self.current = CurrentMember::Queued(queue);
-                }
-            }
+            self.current = self.start_hashing(number, content);
         }
         match &mut self.current {
             CurrentMember::Local(_, hasher) => hasher.update(bytes),
@@ -285,6 +209,22 @@ impl<T: Send + 'static> MemberHasher<T> {
             }
             CurrentMember::Queued(queue) => MemberQueue::push(queue, &self.results, bytes.clone()),
             CurrentMember::Empty(..) | CurrentMember::None => {}
+        }
+    }
+
+    fn start_hashing(&mut self, number: u64, content: HashedContent) -> CurrentMember {
+        if content.bytes <= self.batch_size.member_bytes {
+            let start = self.batch.pieces.len();
+            return CurrentMember::Batched(BatchedMember { number, content, pieces: start..start });
+        }
+        if !self.batch.is_empty() {
+            // The batch keeps the buffer in which this member begins.
+            self.batch.bytes += CHUNK_BYTES;
+        }
+        let hasher = content.hasher(self.hashes);
+        match &self.workers {
+            None => CurrentMember::Local(number, Box::new(hasher)),
+            Some(workers) => CurrentMember::Queued(MemberQueue::new(number, hasher, workers.clone())),
         }
     }
 
@@ -347,26 +287,25 @@ impl<T: Send + 'static> MemberHasher<T> {
     }
 
     fn add_to_batch(&mut self, member: BatchedMember) {
-        let bytes: usize = self.batch.pieces_of(&member).iter().map(Bytes::len).sum();
-        if let Some(workers) = &self.workers {
-            workers.budget().spend(bytes + BUFFERED_HEADER_BYTES);
-        }
-        self.batch.bytes += bytes;
-        self.batch.members.push(member);
-        if self.batch.bytes >= BATCH_BYTES || self.batch.members.len() >= BATCH_MEMBERS {
+        self.batch.add(member);
+        if self.batch.is_full(self.batch_size) {
             self.flush();
         }
     }
 
     /// Passes the batch to the workers. The current member must not have added pieces to it.
     fn flush(&mut self) {
-        let (Some(workers), Some(batch)) = (self.workers.clone(), self.take_batch()) else { return };
+        let Some(batch) = self.take_batch() else { return };
+        let is_kept = self.keeps_large_batches && batch.bytes >= self.batch_size.bytes;
+        let Some(workers) = self.workers.as_ref().filter(|_| !is_kept) else {
+            return self.results.put(batch.hash(self.hashes));
+        };
+        let charged_bytes = batch.bytes.min(self.batch_size.charged_bytes);
+        workers.budget().spend(charged_bytes);
         let (results, hashes, budget) = (Arc::clone(&self.results), self.hashes, workers.budget().clone());
         workers.spawn(move || {
             let _guard = FailOnPanic(&*results);
             let digests = batch.hash(hashes);
-            let charged_bytes = batch.charged_bytes();
-            drop(batch);
             budget.refund(charged_bytes);
             results.put(digests);
         });
@@ -374,7 +313,7 @@ impl<T: Send + 'static> MemberHasher<T> {
 
     /// Removes the current batch unless it is empty.
     fn take_batch(&mut self) -> Option<Batch> {
-        if self.batch.members.is_empty() { None } else { Some(std::mem::take(&mut self.batch)) }
+        if self.batch.is_empty() { None } else { Some(std::mem::take(&mut self.batch)) }
     }
 }
 

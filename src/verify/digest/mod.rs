@@ -1,23 +1,21 @@
 //! Computes the digests of the archive file and of its members while the bytes are read.
 
 mod archive;
+mod batch;
 mod content;
 mod legacy;
 mod members;
-mod sha256_pairs;
 
 pub(crate) use archive::hash_source_into;
 pub use archive::{ArchiveDigests, ArchiveHasher, hash_source};
+pub use batch::HashedContent;
 pub use content::ContentHasher;
 pub(crate) use legacy::LegacyHasher;
 pub use legacy::{LegacyAlgorithms, LegacyDigests, LegacyMemberHasher};
-pub use members::{HashedContent, HashingPanicked, MemberHasher};
+pub use members::{HashingPanicked, MemberHasher};
 
-pub(crate) use sha256_pairs::sha256_of_each;
-
-use sha2::{Digest as _, Sha256};
 use veritar_core::hex;
-use veritar_io::for_each_warm_piece;
+use veritar_io::Sha256;
 
 /// The digests to compute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -111,14 +109,14 @@ impl DigestHasher {
             if let Prefix::Remaining(remaining) = &mut self.prefix {
                 match usize::try_from(*remaining).ok().and_then(|remaining| bytes.split_at_checked(remaining)) {
                     Some((prefix, after)) => {
-                        for_each_warm_piece(prefix, |piece| sha256.update(piece));
-                        self.prefix = Prefix::Digest(sha256.clone().finalize().into());
+                        sha256.update(prefix);
+                        self.prefix = Prefix::Digest(sha256.clone().finish());
                         rest = after;
                     }
                     None => *remaining -= bytes.len() as u64,
                 }
             }
-            for_each_warm_piece(rest, |piece| sha256.update(piece));
+            sha256.update(rest);
         }
         if let Some(blake3) = &mut self.blake3 {
             blake3.update(bytes);
@@ -132,7 +130,7 @@ impl DigestHasher {
         self.update(&[]);
         Digests {
             sha256_before_trailer: if let Prefix::Digest(digest) = self.prefix { Some(digest) } else { None },
-            sha256: self.sha256.map(|hasher| hasher.finalize().into()),
+            sha256: self.sha256.map(Sha256::finish),
             blake3: self.blake3.map(|hasher| *hasher.finalize().as_bytes()),
         }
     }

@@ -203,7 +203,10 @@ fn list_members(
 
     let mut is_header_written = false;
     let new_lister = |reader: &ArchiveReader| {
-        let hasher = hashes.any().then(|| MemberHasher::new(hashes, WorkerPool::new(hashing_threads)));
+        let mut hasher = hashes.any().then(|| MemberHasher::new(hashes, WorkerPool::new(hashing_threads)));
+        if let Some(hasher) = hasher.as_mut().filter(|_| reader.has_mapped_members()) {
+            hasher.expect_mapped_content();
+        }
         // Listings contain no colours, so the output needs no filter that removes them.
         let mut lister = Lister::new(Box::new(output::buffered()), format.writer(columns), hasher, args.anomalies);
         lister.depth = reader.depth();

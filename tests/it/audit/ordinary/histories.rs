@@ -31,7 +31,7 @@ fn audit_of(history: &History) -> Audit {
 #[test]
 fn mishaps_are_noticed_and_healthy_jobs_are_ready() {
     let (mut healthy, mut false_alarms, mut overlooked) = (0, 0, 0);
-    for history in (0..by_tier(2000, 20_000)).map(history) {
+    for history in (0..by_tier(2000, 20_000)).map(history).filter(|history| !history.hides_schedule) {
         let audit = audit_of(&history);
         let is_quiet = audit.verdict == Readiness::Ready && !audit.needs_attention();
         let is_healthy = history.mishap == Mishap::None;

@@ -39,6 +39,9 @@ pub(super) struct History {
     pub(super) hours_between_runs: i64,
     /// Whether only the members show when the backups were made.
     pub(super) needs_members: bool,
+    /// Whether retention and overwritten names have left fewer than three daily files, so that nothing shows a daily
+    /// job.
+    pub(super) hides_schedule: bool,
     pub(super) description: String,
 }
 
@@ -150,6 +153,7 @@ pub(super) fn history(seed: u64) -> History {
     let (first_counter, upgrade_age) = (pick(random, &[700, 995, 5000]), pick(random, &[1, 3, 99]));
 
     let mut files = Vec::new();
+    let mut overwritten = 0;
     for (source, number) in sources.iter().zip(0..) {
         let lost_runs = if mishap == Mishap::Stopped && number == 0 { (10 * 24 / hours).max(3) } else { 0 };
         for age in ages.iter().rev() {
@@ -170,7 +174,9 @@ pub(super) fn history(seed: u64) -> History {
                 .replace("AGE", &age.to_string());
             let path = with_identifiers(&path, random);
             // Jitter can give two runs the same name.
+            let before = files.len();
             files.retain(|file: &File| file.path != path);
+            overwritten += if number == 0 { before - files.len() } else { 0 };
             files.push(File {
                 path,
                 modified: if was_copied {
@@ -191,5 +197,6 @@ pub(super) fn history(seed: u64) -> History {
     let description = format!(
         "seed {seed}: {template} {sources:?} every {hours} h, {mishap:?}, copied {was_copied}, static {is_static}"
     );
-    History { files, mishap, now, zone, hours_between_runs: hours, needs_members, description }
+    let hides_schedule = ages.contains(&55) && ages.len() - overwritten < 4 + 3;
+    History { files, mishap, hides_schedule, now, zone, hours_between_runs: hours, needs_members, description }
 }

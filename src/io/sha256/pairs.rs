@@ -1,13 +1,14 @@
 //! Computes the SHA-256 of several messages, two at a time.
 //!
 //! Each step of SHA-256 needs the result of the previous one, so a processor with SHA instructions is idle much of the
-//! time. Interleaving the blocks of two messages fills those gaps. `cargo bench --bench whole -- sha256` measures it.
+//! time. Interleaving the blocks of two messages fills those gaps.
 
 use std::slice::from_ref;
 
 use bytes::Bytes;
 use sha2::block_api::compress256;
-use veritar_io::{WARM_PIECE_BYTES, prefetch_next_piece};
+
+use crate::source::{WARM_PIECE_BYTES, prefetch_next_piece};
 
 const BLOCK_BYTES: usize = 64;
 const PIECE_BLOCKS: usize = WARM_PIECE_BYTES / BLOCK_BYTES;
@@ -18,7 +19,7 @@ const INITIAL_STATE: [u32; 8] =
 
 /// Returns the digest of each message. A message may consist of several pieces.
 #[must_use]
-pub(crate) fn sha256_of_each(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
+pub(super) fn of_each(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
     let mut digests = vec![[0; 32]; messages.len()];
     let mut waiting = messages.iter().zip(&mut digests).map(|(pieces, digest)| Message::new(pieces, digest));
 
@@ -130,38 +131,6 @@ impl<'m> Message<'m> {
 
         for (bytes, word) in self.digest.as_chunks_mut().0.iter_mut().zip(self.state) {
             *bytes = word.to_be_bytes();
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use sha2::{Digest as _, Sha256};
-
-    use super::*;
-
-    #[test]
-    fn digests_are_those_of_single_messages() {
-        let bytes = Bytes::from((0..40_000_u32).map(|number| (number * 7 % 251) as u8).collect::<Vec<_>>());
-        // These lengths are close to the boundaries of a block, of its padding, and of a piece.
-        let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 128, 4095, 4096, 4097, 12_345, 40_000, 3, 0];
-        for piece_bytes in [1, 37, 64, 100, 4096, 40_000] {
-            let messages: Vec<Vec<Bytes>> = lengths
-                .iter()
-                .map(|length| {
-                    let message = bytes.slice(..*length);
-                    (0..*length)
-                        .step_by(piece_bytes)
-                        .map(|at| message.slice(at..(at + piece_bytes).min(*length)))
-                        .collect()
-                })
-                .collect();
-            for count in 0..=messages.len() {
-                let messages: Vec<&[Bytes]> = messages.iter().take(count).map(Vec::as_slice).collect();
-                let expected: Vec<[u8; 32]> =
-                    lengths.iter().take(count).map(|length| Sha256::digest(&bytes[..*length]).into()).collect();
-                assert_eq!(sha256_of_each(&messages), expected, "{count} messages in pieces of {piece_bytes}");
-            }
         }
     }
 }

@@ -6,6 +6,8 @@
 //! Independently of the rules, the *content check* looks for damage in databases, dumps and inner archives. A *blob* is
 //! a layer or manifest of an image in a container registry.
 
+mod contents;
+
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -13,24 +15,25 @@ use std::sync::Arc;
 use veritar_archive::{MemberAction, Sink, WorkerPool};
 use veritar_core::{Entry, EntryKind, Limits, SecretProvider, UNKNOWN_SIZE, clipped_path, hex, normalized, to_u64};
 use veritar_history::document::{Blob, RegistryBlobs};
-use veritar_io::{Chunk, touch_pages};
+use veritar_io::{Chunk, LaneGain, touch_pages};
 use veritar_probe::{
-    ContentFault, DecodedContent, DigestScope, EarlyFile, Evidence, ExpectedDigest, ProbeInput, ProbeResult,
-    ProbeRunner, finds_all_damage, is_image_part,
+    ContentFault, DigestScope, EarlyFile, Evidence, ExpectedDigest, ProbeInput, ProbeResult, ProbeRunner,
 };
 use veritar_rule::{ProbeRequest, RuleEvaluator};
 
 use crate::backup_manifest::BackupManifest;
 use crate::compare::members::PathFilter;
-use crate::content::{ContentCheck, ContentCounts, DatabaseList};
-use crate::digest::{ContentHasher, Digests, HashAlgorithms, HashedContent, MemberHasher};
+use crate::content::{ContentCheck, ContentCounts, DatabaseList, DeferredChecks};
+use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms, HashedContent, MemberHasher};
 use crate::error::Error;
 use crate::facts::FactCollector;
 use crate::members::MemberDigest;
 use crate::outcome::{MemberCounts, Secrets};
+use crate::reader::ArchiveReader;
 use crate::registry::BlobLister;
 use crate::secret_members::SecretMembers;
 use crate::verification::VerifyOptions;
+use contents::MemberPlace;
 
 /// The results that a [`Verifier`] collected from the members of an archive.
 #[derive(Default)]
@@ -62,6 +65,10 @@ pub(crate) struct Verifier<'s> {
     members: Option<Vec<MemberDigest>>,
     hashes: HashAlgorithms,
     hasher: MemberHasher<PendingMember>,
+    /// The digests of the file, if they are also those of `only_member`. That member is then not hashed again.
+    file_digests: Option<ArchiveDigests>,
+    only_member: Option<PendingMember>,
+    deferred: DeferredChecks<MemberPlace>,
     /// Computes the content digest. See [`Outcome::content`](super::Outcome::content).
     content: ContentHasher,
     /// Whether a member has no digest because its holes are too large. Then there is no content digest either.
@@ -145,9 +152,18 @@ impl<'s> Verifier<'s> {
         verifying: &VerifyOptions,
         limits: Limits,
         secrets: &'s mut dyn SecretProvider,
-        is_single_file: bool,
+        reader: &ArchiveReader,
     ) -> Self {
         let options = &verifying.read;
+        let is_single_file = reader.is_single_file();
+        let workers = WorkerPool::new(options.threads);
+        let mut hasher = MemberHasher::new(options.hashes, workers.clone());
+        if reader.has_mapped_members() {
+            hasher.expect_mapped_content();
+            if options.threads == 2 && options.archive_hashes.sha256 && LaneGain::detect() != LaneGain::None {
+                hasher.keep_large_batches();
+            }
+        }
         Self {
             evaluator,
             inventory: MemberCounts::default(),
@@ -155,7 +171,10 @@ impl<'s> Verifier<'s> {
             blobs: options.blobs.then(|| BlobLister::new(&options.limits)),
             members: None,
             hashes: options.hashes,
-            hasher: MemberHasher::new(options.hashes, WorkerPool::new(options.threads)),
+            hasher,
+            file_digests: reader.digests_of_only_member(options.hashes | HashAlgorithms::SHA256),
+            only_member: None,
+            deferred: DeferredChecks::new(workers),
             content: ContentHasher::default(),
             lacks_digest: false,
             restore_time: options.effective_restore_time(),
@@ -208,6 +227,10 @@ impl<'s> Verifier<'s> {
     }
 
     pub(crate) fn finish(mut self) -> Result<Verified, Error> {
+        self.finish_deferred_checks();
+        if let Some(member) = self.only_member.take() {
+            self.add_digests(member, self.file_digests.as_ref().and_then(ArchiveDigests::digests));
+        }
         if let Some(error) = self.content_check.take_secret_error() {
             return Err(Error::Secret(error));
         }
@@ -231,71 +254,6 @@ impl<'s> Verifier<'s> {
             has_data: self.has_data,
             has_encrypted_members: self.has_encrypted_members,
         })
-    }
-
-    /// Starts to check the content of a file. The check is skipped if the user has excluded the file, or if the probes
-    /// of the rules already cover it.
-    fn begin_content_check(&mut self, entry: &Entry<'_>, size: u64, requests: &[ProbeRequest]) {
-        let path = normalized(entry.path);
-        // A file with the path `.` cannot be restored, so it does not count as data.
-        if path.is_empty() {
-            return;
-        }
-        // The prefix is usually empty, and the AVX-512 version of memcmp is slow on the address of an empty slice.
-        let is_complete = self.complete_files_prefix.is_empty() || path.starts_with(self.complete_files_prefix);
-        let needs_check =
-            is_complete && !self.is_covered_by_probes(&path, requests) && self.content_filter.matches(&path);
-        if !needs_check {
-            // A file that is not checked is assumed to have data unless it is empty.
-            self.has_data |= size > 0;
-            self.facts.census.add_unread(&path);
-            return;
-        }
-
-        self.checked_path.clear();
-        self.checked_path.extend_from_slice(clipped_path(entry.path));
-        self.checked_offset = entry.offset;
-        self.content_check.begin(entry.path, size);
-    }
-
-    /// Whether the probes of the rules check a member so thoroughly that the general content check is unnecessary.
-    fn is_covered_by_probes(&self, path: &[u8], requests: &[ProbeRequest]) -> bool {
-        let mut probes =
-            requests.iter().filter(|request| request.is_requested_by_rule()).map(|request| request.spec().kind);
-        if self.is_single_file {
-            // The rules for a single file always apply, so their probes can be relied on.
-            probes.any(finds_all_damage)
-        } else {
-            // In an archive, the rule set that asked for a probe may turn out not to apply, and its results are then
-            // dropped. The content check must therefore run as well. The exception is a part of a container image,
-            // because a matching digest proves it intact.
-            probes.any(|probe| is_image_part(probe, path))
-        }
-    }
-
-    fn end_content_check(&mut self, is_complete: bool) {
-        let result = self.content_check.end(is_complete);
-        if let Some(result) = &result {
-            let start = result.decoded_start.as_deref();
-            self.probes.add_decoded(DecodedContent { has_data: result.has_data, start });
-        }
-        let result = result.unwrap_or_default();
-        // A truncated member may have contained data.
-        self.has_data |= result.has_data || !is_complete;
-        self.has_encrypted_members |= result.is_encrypted;
-        self.counts += result.counts;
-        // A member that the content check did not count may still have been checked by the probe of a rule.
-        if is_complete && result.counts == ContentCounts::default() {
-            self.evaluator.count_probed_member(&self.current.requests);
-        }
-        self.facts.add_checked(&self.checked_path, &result);
-        if let Some(database) = result.database {
-            self.databases.add(&self.checked_path, database);
-        }
-        if let Some(content) = result.content {
-            self.evaluator.add_content_result(&self.checked_path, self.checked_offset, content);
-            self.content_check.set_held_bytes(self.evaluator.held_database_bytes());
-        }
     }
 
     /// Starts the probes that the rules have requested for a file.
@@ -351,6 +309,10 @@ impl<'s> Verifier<'s> {
         };
 
         let member = PendingMember { record, blob, listed, waiting: self.current.waiting };
+        if self.file_digests.is_some() && digest_scope.is_none_or(|scope| scope == DigestScope::WholeContent) {
+            self.only_member = Some(member);
+            return;
+        }
         self.hasher.begin(member, record_bytes, content);
         while let Some((member, digests)) = self.hasher.ready() {
             self.add_digests(member, digests);
