@@ -36,7 +36,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::fs::{Advice, AtFlags, CWD, FileType, Mode, OFlags, RawDir};
 use rustix::io::Errno;
-use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp};
+use veritar_core::{Attribute, Entry, EntryKind, Timestamp};
 
 use crate::tar::Region;
 use crate::tar::write::write_sparse_header;
@@ -434,7 +434,7 @@ impl Packer<'_, '_> {
     /// Writes the header and the content of a regular file, with the size in `metadata`.
     fn write_file(&mut self, file: &File, metadata: &Metadata) -> Result<(), PackError> {
         let size = metadata.size();
-        let regions = sparse::regions(file, size, Limits::default().sparse_regions)
+        let regions = sparse::regions(file, size, crate::tar::MAX_WRITTEN_REGIONS)
             .map_err(|error| PackError::read(&self.path, "find holes in", error))?;
         match regions {
             Some(regions) => {

@@ -32,6 +32,11 @@ pub trait AuditedArchive {
     fn taken(&self) -> Option<Timestamp>;
 }
 
+/// Whether a finding only says that nothing shows the backup to be complete. A series makes up for that.
+pub(crate) fn doubts_only_completeness(finding: &Finding) -> bool {
+    [code::RULES_NONE.id, code::SQL_NO_END.id].contains(&&*finding.code)
+}
+
 impl AuditedArchive for ArchiveRecord {
     fn part(&self) -> Option<PartKind> {
         if let Some(part) = self.rules.iter().find_map(|rules| PartKind::of_product(&rules.product)) {
@@ -63,7 +68,7 @@ impl AuditedArchive for ArchiveRecord {
 
     fn lacks_only_rules(&self) -> bool {
         let mut errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
-        let has_no_other_error = errors.peek().is_some() && errors.all(|finding| finding.code == code::RULES_NONE.id);
+        let has_no_other_error = errors.peek().is_some() && errors.all(doubts_only_completeness);
         self.verdict == Overall::Inconclusive && has_no_other_error && irregular_end(self).is_none()
     }
 

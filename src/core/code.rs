@@ -515,7 +515,7 @@ codes! {
         "tar programs ignore data after the marker. However, this data may be the rest of a member whose header was lost.",
         "Keep the file unchanged, and search it for more members with `veritar list --salvage`. Find out what wrote the extra data.";
     TAR_LONG_PADDING = "tar/long-padding", Warning, Fail,
-        "more than 1 MiB of zeros after the end-of-archive marker",
+        "unusually long padding after the end-of-archive marker",
         "The zeros may be harmless padding that fills up a very large tape block. However, a crash or a full disk can also leave zeros in place of the last members.",
         "Check the members with `veritar list`. If any are missing, get another copy.";
     TAR_ZEROS_AT_END = "tar/zeros-at-end", Error, Inconclusive,
@@ -911,56 +911,56 @@ codes! {
         "If you trust the archive, raise the limit with `--limit probe-bytes=N`.";
     RAFT_LOG_DAMAGED = "raft/log-damaged", Error, Fail,
         "Raft log file is damaged",
-        "The Raft log is the list of changes from which Docker rebuilds the state of the Swarm. Docker will either refuse to start, or discard all changes that come after the damaged place in the log.",
-        "Run the backup again with Docker stopped, or use a backup of another manager. All managers have the same log.";
+        "The Raft log is the list of changes from which the server rebuilds the state of the cluster. The server will either refuse to start, or discard all changes that come after the damaged place in the log.",
+        "Run the backup again with Docker or etcd stopped, or use a backup of another node. All voting nodes have the same log.";
     RAFT_LOG_CUT = "raft/log-cut", Error, Fail,
         "Raft log file is truncated",
-        "The changes to the Swarm that were logged after this point are missing. veritar cannot tell how many there were.",
-        "Run the backup again with Docker stopped, and check whether the disk was full.";
+        "The changes to the cluster that were logged after this point are missing. veritar cannot tell how many there were.",
+        "Run the backup again with Docker or etcd stopped, and check whether the disk was full.";
     RAFT_LOG_TORN = "raft/log-torn", Warning, Fail,
         "last record of the Raft log is incomplete",
-        "Docker was writing to the log when the machine stopped, or when the file was copied. Docker discards the incomplete record when it starts. The backup can be restored, but the last change is lost.",
-        "Stop Docker before the next backup.";
+        "The server was writing to the log when the machine stopped, or when the file was copied. The server discards the incomplete record when it starts. The backup can be restored, but the last change is lost.",
+        "Stop Docker or etcd before the next backup.";
     RAFT_LOG_SHORT = "raft/log-short", Warning, Fail,
         "last Raft log file has no preallocated space",
-        "Docker normally reserves free space at the end of the newest log file. This file has no free space, so it may be truncated and lack the last changes. There is also a harmless cause: Docker removes the free space when it repairs a log file. A repair leaves a file whose name ends in `.wal.broken`. If the backup contains that file, the finding is only a note.",
-        "Compare the size of the file with the size of the original on the manager. You can also search the output of dockerd on the manager for the word `repaired`. If Docker repaired the file, no action is needed.";
+        "The server normally reserves free space at the end of the newest log file. This file has no free space, so it may be truncated and lack the last changes. There is also a harmless cause: the server removes the free space when it repairs a log file. A repair leaves a file whose name ends in `.wal.broken`. If the backup contains that file, the finding is only a note.",
+        "Compare the size of the file with the size of the original on the node. You can also search the server's output for the word `repaired`. If the server repaired the file, no action is needed.";
     RAFT_LOG_MISSING = "raft/log-missing", Error, Fail,
         "Raft log file is missing",
-        "Docker reads the snapshot, and then the log files in numerical order. If a file is missing from the start or the middle of that sequence, Docker refuses to start. If only the last file is missing, Docker starts, but the latest changes are lost.",
-        "Look for the file on the manager, and run the backup again.";
+        "The server reads the snapshot, and then the log files in numerical order. If a file is missing from the start or the middle of that sequence, the server refuses to start. If only the last file is missing, the server starts, but the latest changes are lost.",
+        "Look for the file on the node, and run the backup again.";
     RAFT_LOG_MIXED = "raft/log-mixed", Error, Fail,
         "Raft log files do not belong together",
-        "Docker links its log files: each file starts with the last checksum of the previous file. In this file, that checksum is wrong, so Docker will refuse to start. This file or the previous one was truncated or replaced. The two files may also have been copied from different nodes, or at different times.",
-        "Run the backup again with Docker stopped. Never mix files from different managers or days.";
+        "The server links its log files: each file starts with the last checksum of the previous file. In this file, that checksum is wrong, so the server will refuse to start. This file or the previous one was truncated or replaced. The two files may also have been copied from different nodes, or at different times.",
+        "Run the backup again with Docker or etcd stopped. Never mix files from different nodes or days.";
     RAFT_STRAY_BYTES = "raft/stray-bytes", Warning, Fail,
         "unexpected data in the unused part of a Raft log file",
-        "Docker writes only zeros in the unused part of a log file, so something else changed the file. The data does not look like a lost log entry, and Docker ignores it. Possible causes are a failing disk, an editor, or a copy made while Docker was running.",
+        "The server writes only zeros in the unused part of a log file, so something else changed the file. The data does not look like a lost log entry, and the server ignores it. Possible causes are a failing disk, an editor, or a copy made while the server was running.",
         "Find out what changed the file, then run the backup again.";
     RAFT_ENTRIES_MISSING = "raft/entries-missing", Error, Fail,
         "committed Raft log entries are missing",
-        "The log records the number of the last committed entry, which is the last change that the managers agreed on. The log ends before that entry, so its end is missing. Docker will refuse to start.",
-        "Run the backup again with Docker stopped.";
+        "The log records the number of the last committed entry, which is the last change that the nodes agreed on. The log ends before that entry, so its end is missing. The server will refuse to start.",
+        "Run the backup again with Docker or etcd stopped.";
     RAFT_WRONG_NAME = "raft/wrong-name", Error, Fail,
         "Raft file has the wrong name",
-        "Docker uses the file names to find the newest snapshot and to put the log files in order. With this name, it will read the wrong file, or find no file.",
+        "The server uses the file names to find the newest snapshot and to put the log files in order. With this name, it will read the wrong file, or find no file.",
         "Rename the file as the finding's message says, and find out who changed its name.";
     RAFT_SNAPSHOT_DAMAGED = "raft/snapshot-damaged", Warning, Fail,
         "Raft snapshot is damaged",
-        "A snapshot holds the state of the Swarm at one point in the log. Docker skips a damaged snapshot, and uses the previous snapshot instead. If there is none, Docker reads the log from its start. In both cases, the log must still contain all later changes. If some of these changes are missing, veritar reports a separate error.",
+        "A snapshot holds the state of the cluster at one point in the log. The server skips a damaged snapshot, and uses the previous snapshot instead. If there is none, the server reads the log from its start. In both cases, the log must still contain all later changes. If some of these changes are missing, veritar reports a separate error.",
         "Check the disk that the backup was taken from, and run the backup again.";
     RAFT_SNAPSHOT_BROKEN = "raft/snapshot-broken", Warning, Fail,
-        "Docker has set a damaged snapshot aside",
-        "During an earlier start, before this backup, Docker could not read this snapshot and used an older one. The disk or the memory of the manager may be failing.",
+        "the server has set a damaged snapshot aside",
+        "During an earlier start, before this backup, the server could not read this snapshot and used an older one. The disk or the memory of the node may be failing.",
         "Check the machine's hardware, and make sure that the newest snapshot and log are intact.";
     RAFT_SNAPSHOT_MISSING = "raft/snapshot-missing", Error, Fail,
         "Raft snapshot is missing",
-        "Docker saved the state of the Swarm in a snapshot, and then deleted the older entries of the log. That snapshot is not in the backup, and the remaining entries are not enough to rebuild the state.",
-        "Look for the directory `snap-v3-encrypted` on the manager, and run the backup again.";
+        "The server saved the state of the cluster in a snapshot, and then deleted the older entries of the log. That snapshot is not in the backup, and the remaining entries are not enough to rebuild the state.",
+        "Look for the snapshot on the node, and run the backup again.";
     RAFT_SNAPSHOT_UNKNOWN = "raft/snapshot-unknown", Error, Fail,
         "Raft log does not continue from the newest snapshot",
-        "Docker will refuse to start. Whenever Docker takes a snapshot, it adds a record to the log. This log has no such record for the newest snapshot, so the log and the snapshot come from different nodes or different times. For example, they may have been copied while Docker was running.",
-        "Run the backup again with Docker stopped.";
+        "The server will refuse to start. Whenever the server takes a snapshot, it adds a record to the log. This log has no such record for the newest snapshot, so the log and the snapshot come from different nodes or different times. For example, they may have been copied while the server was running.",
+        "Run the backup again with Docker or etcd stopped.";
     RAFT_NOT_AUTHENTIC = "raft/not-authentic", Error, Fail,
         "Raft data cannot be decrypted with the node's key",
         "Either the encrypted data was changed, or the key file does not belong to this log. For example, the key file may have been copied from another node, or at another time. Docker will refuse to start.",
@@ -1209,6 +1209,14 @@ codes! {
         "characters were replaced when the database was dumped",
         "The tables use the character set utf8mb4, but the dump was written in a character set that has fewer characters. Emoji and rare characters were therefore replaced with question marks. If the database stores file names, these names are affected too.",
         "Dump the database again with `--default-character-set=utf8mb4`.";
+    DUMP_GENERATED = "dump/generated-values", Warning, Fail,
+        "dump has values for generated columns",
+        "The dump comes from a MySQL server, but MariaDB's program wrote it. MySQL stops at these values with error 3105, and does not restore the later tables.",
+        "Dump the database again with MySQL's own mysqldump. To rescue this dump, load it into MariaDB.";
+    EXPORT_TRUNCATED = "export/truncated", Error, Fail,
+        "export is truncated",
+        "The JSON, XML or CSV file ends inside a record, so the later records are missing.",
+        "Export the data again, and check the exit status of the command.";
     SQL_TRUNCATED = "sql/truncated-dump", Error, Fail,
         "SQL dump is truncated",
         "The last tables and rows are missing, and a restore may not report the loss. The dump was interrupted, the disk was full, or a copy ended early. A pipeline such as `pg_dump | gzip` reports success even if `pg_dump` fails. `set -o pipefail` makes the shell report that failure.",
@@ -1236,7 +1244,7 @@ codes! {
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
         "Dump programs normally end a dump with a special line. This dump lacks that line, so veritar cannot tell whether the dump is truncated. The line is also missing if the dump was made with an option such as `--compact`, or by a program that veritar does not know.",
-        "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--severity sql/no-end-marker=warning`.";
+        "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--allow-unknown`.";
     SQL_RUNS_COMMANDS = "sql/runs-commands", Warning, Fail,
         "SQL dump runs commands of the operating system",
         "A restore would run these commands on the client or on the database server. pg_dump never writes them, so the dump was edited, or it comes from a server that someone has tampered with.",

@@ -99,11 +99,12 @@ limits! {
     /// Maximum number of extension headers of one member. The Rust library tar-core has the same limit.
     extension_headers: "extension-headers" = 16;
     /// Maximum number of data regions in one sparse member. A sparse member consists of data regions with holes between
-    /// them. The Rust library tar-core has the same limit.
-    sparse_regions: "sparse-regions" = 10_000;
+    /// them. Each region takes 16 bytes of memory.
+    sparse_regions: "sparse-regions" = 2 * MIB;
     /// Maximum total size of the holes that veritar expands in sparse members. To hash or write a sparse member,
     /// veritar must fill its holes with zeros. Hashing them takes half a second per gigabyte. If veritar reaches this
     /// limit while it only computes a digest, it omits that digest, reports a note, and continues the check.
+    /// `veritar diff` cannot do without the digest, so its default is 1 TiB.
     hole_bytes: "hole-bytes" = 32 * GIB;
     /// Maximum length in bytes of a path that can be restored. A longer path causes the error `tar/long-path`. The
     /// default is the longest path that Linux allows. That is 4 KiB (PATH_MAX), minus one byte for the NUL character
@@ -137,7 +138,8 @@ limits! {
     ratio: "ratio" = 1_000;
     /// Number of extra bytes that one compression layer may produce, in addition to what `ratio` allows. For example,
     /// with the defaults, a layer of 1 MiB may expand to 1,000 MiB plus 1 GiB. For this limit, 32 zeros count as one
-    /// byte. The default therefore allows 32 GiB of zeros.
+    /// byte. The default therefore allows 32 GiB of zeros. Zeros may also use whatever the earlier data has left of
+    /// `ratio`.
     ratio_after_bytes: "ratio-after-bytes" = GIB;
     /// Limits the total decompressed size of the inner archives and image layers in a file. Every file is allowed this
     /// amount, and a larger file is allowed more. With the defaults, the allowance is 2 GiB, plus 1,000 MiB for each
@@ -172,7 +174,7 @@ limits! {
     unique_paths: "unique-paths" = 16 * MIB;
     /// Maximum memory for remembering symbolic links. veritar needs them to detect members whose path leads through a
     /// link. For example, if `data` is a link to `/etc`, the member `data/passwd` would be extracted to `/etc/passwd`.
-    symlink_bytes: "symlink-bytes" = 64 * MIB;
+    symlink_bytes: "symlink-bytes" = 512 * MIB;
     /// Maximum memory for remembering the names in a cpio archive. veritar needs the names to resolve hard links. Each
     /// name takes 256 bytes plus the length of its path.
     hard_link_bytes: "hard-link-bytes" = 256 * MIB;

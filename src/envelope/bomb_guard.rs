@@ -27,6 +27,8 @@ pub(crate) struct BombGuard {
     total_output: u64,
     /// Bytes of output that are allowed without further input.
     allowance: u64,
+    /// The output that earlier input has left unused. Only zeros may use it, such as the free space of a disk image.
+    credit_for_zeros: u64,
     meter: DecoderMeter,
 }
 
@@ -38,6 +40,7 @@ impl BombGuard {
             max_output_bytes: limits.output_bytes,
             total_output: 0,
             allowance: limits.ratio_after_bytes,
+            credit_for_zeros: 0,
             meter: limits.budget().meter(),
         }
     }
@@ -75,9 +78,17 @@ impl BombGuard {
         let allowed = input.saturating_mul(self.max_ratio);
         let Some(excess) = bytes.checked_sub(allowed) else {
             let unused = allowed.saturating_sub(bytes);
+            self.credit_for_zeros = self.credit_for_zeros.saturating_add(unused);
             self.allowance = self.allowance.saturating_add(unused).min(self.max_allowance);
             return Ok(());
         };
+        if is_uniform
+            && self.max_allowance > 0
+            && let Some(credit) = self.credit_for_zeros.checked_sub(excess)
+        {
+            self.credit_for_zeros = credit;
+            return Ok(());
+        }
         let cost = if is_uniform { excess.div_ceil(ZEROS_DIVISOR) } else { excess };
         let Some(allowance) = self.allowance.checked_sub(cost) else {
             let (ratio, bytes) = (self.max_ratio, self.max_allowance);

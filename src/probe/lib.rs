@@ -58,6 +58,7 @@ mod docker_inspect;
 mod duplicity;
 mod etcd_snapshot;
 mod evidence;
+mod export;
 mod git_bundle;
 mod image;
 mod json;
@@ -98,7 +99,7 @@ pub use raft::{
     unlock_key_file,
 };
 pub use reference_graph::{BrokenReference, ReferenceGraph};
-pub use result::{ContentFault, ExpectedDigest, ProbeResult};
+pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
 pub use sql_dump::{

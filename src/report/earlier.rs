@@ -2,13 +2,13 @@
 
 use std::io::{self, BufRead, Read as _, Seek};
 
-use crate::{evidence, github, html, json, junit, lines, prometheus, sarif, text};
+use crate::{evidence, github, html, json, junit, lines, prometheus, sarif, text_detection};
 
 type FormatDetector = fn(&mut dyn BufRead) -> io::Result<bool>;
 
 /// There is one detector for each report format. Each stops reading early if the file has another format.
 const DETECTORS: &[FormatDetector] = &[
-    |input| text::is_text(input),
+    |input| text_detection::is_text(input),
     |input| lines::is_lines(input),
     |input| html::is_html(input),
     |input| Ok(json::is_document(input)),

@@ -56,6 +56,7 @@ mod schema;
 mod summary;
 mod terminal;
 mod text;
+mod text_detection;
 mod workflow_commands;
 
 pub use archive_report::{ArchiveReport, empty_directory};

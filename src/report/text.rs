@@ -6,7 +6,7 @@
 //! make sense without them.
 
 use std::fmt::Write as _;
-use std::io::{self, BufRead};
+use std::io;
 
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
@@ -31,8 +31,8 @@ const CYAN: Style = AnsiColor::Cyan.on_default();
 /// The style of labels and details.
 pub const DIMMED: Style = Style::new().dimmed();
 
-/// Informational findings that are always shown, because they say how to restore.
-pub(crate) const RESTORE_ADVICE: [&Code; 2] = [&code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
+/// Informational findings that are always shown, because they matter for a restore.
+pub(crate) const RESTORE_ADVICE: [&Code; 3] = [&code::SQL_NO_END, &code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
 
 /// The `fix` of a finding that needs none. It is not shown.
 pub(crate) const NO_FIX: &str = "No action is needed.";
@@ -61,51 +61,6 @@ pub fn write_text(out: &mut dyn TextWriter, reports: &[ArchiveReport], verbose: 
         writeln!(out, "\n{total}")?;
     }
     Ok(())
-}
-
-/// Whether `input` is exactly one complete report as [`write_text`] writes it without styles.
-///
-/// A report begins and ends with a line that starts with the verdict and the name of the archive. No line in between
-/// starts that way. A file with several reports does not count, because it is a log that must not be overwritten.
-pub(crate) fn is_text(input: impl BufRead) -> io::Result<bool> {
-    match is_single_report(input.lines()) {
-        // The file is not UTF-8.
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(false),
-        result => result,
-    }
-}
-
-fn is_single_report(mut lines: impl Iterator<Item = io::Result<String>>) -> io::Result<bool> {
-    let Some(first) = lines.next().transpose()? else { return Ok(false) };
-    let Some((subject, _)) = first.split_once(": ") else { return Ok(false) };
-    if !subject.split_once(' ').is_some_and(|(word, _)| is_verdict_word(word)) {
-        return Ok(false);
-    }
-
-    let Some(second) = lines.next().transpose()? else {
-        // A single line only counts if it is the report on an archive that could not be read.
-        return Ok(first.contains(": failed to "));
-    };
-    // The first line is followed by the indented table of facts, or by an empty line.
-    let is_second_line_valid = second.is_empty() || second.starts_with("  ");
-
-    let verdict_prefix = format!("{subject}: ");
-    let mut repeated_verdicts = 0_usize;
-    let mut last = String::new();
-    for line in lines {
-        last = line?;
-        if last.starts_with(&verdict_prefix) {
-            repeated_verdicts += 1;
-        }
-    }
-    Ok(is_second_line_valid && repeated_verdicts == 1 && last.starts_with(subject))
-}
-
-/// Whether `word` is the first word of the verdict of a verification or an audit.
-fn is_verdict_word(word: &str) -> bool {
-    let verdicts = [Overall::Pass, Overall::Fail, Overall::Inconclusive, Overall::Error];
-    let audit_words = ["READY", "NOT", "UNDECIDED"];
-    verdicts.iter().any(|verdict| verdict.as_str().to_uppercase() == word) || audit_words.contains(&word)
 }
 
 /// Formats the verdict on all archives, followed by [`count_archives`].
@@ -462,7 +417,9 @@ fn describe_inventory(outcome: &Outcome) -> String {
 
 fn has_same_explanation(first: &Finding, second: &Finding) -> bool {
     let explanation = |finding: &Finding| (finding.severity, finding.code.id, finding.rule.clone());
-    explanation(first) == explanation(second) && (first.why(), first.fix()) == (second.why(), second.fix())
+    // The advice for the first member serves as an example of how to skip the others.
+    let [first_fix, second_fix] = [first, second].map(|finding| finding.fix().split("`--skip-content ").next());
+    explanation(first) == explanation(second) && (first.why(), first_fix) == (second.why(), second_fix)
 }
 
 /// Writes a group of findings that have the same explanation. The explanation is written once, after the first finding.

@@ -17,7 +17,7 @@ const MAX_DATA_PATH_BYTES: usize = MAX_PATH_BYTES / 16;
 /// The member whose content is added next.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct CurrentFile {
-    modified: i64,
+    pub(crate) modified: i64,
     bytes: u64,
     /// Whether a probe has already counted it.
     is_counted: bool,

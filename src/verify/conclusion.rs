@@ -86,6 +86,8 @@ impl ReadArchive {
             is_complete: facts.is_complete,
             is_in_use: self.in_use.is_some(),
             allows_zeros_at_end: applied.iter().any(|set| allows_zeros_at_end(set)),
+            needs_no_end_marker: (allows_unknown(options) || self.read_outcome.records.is_published)
+                && options.severities.get(&code::SQL_NO_END).is_none(),
             needs_no_rules: self.read_outcome.records.is_published
                 && options.severities.get(&code::RULES_NONE).is_none(),
         };
@@ -194,6 +196,13 @@ impl ReadArchive {
             findings.append(&mut layer.findings);
         }
         findings.append(&mut self.read_outcome.findings);
+        // A member that represents omitted ones must keep its severity.
+        if !rules.has_omitted_members && rules.rule_sets.iter().all(|set| !is_built_in_product(&set.id)) {
+            rules
+                .content_findings
+                .iter_mut()
+                .for_each(|finding| verified.purposes.excuse(finding, rules.newest_member));
+        }
         if self.is_for_extraction {
             findings.extend(crate::extract::relevant_rule_findings(rules));
             return findings;
@@ -283,6 +292,10 @@ fn applied_rule_sets<'o>(evaluation: &Evaluation, options: &'o VerifyOptions) ->
     options.rules.iter().map(|set| &**set).filter(is_applied).collect()
 }
 
+fn is_built_in_product(rule_set: &str) -> bool {
+    rule_set != ARCHIVE_ONLY && veritar_rule::find_built_in(rule_set).is_some()
+}
+
 /// Whether a rule set declares that extra zeros at the end of a tar are normal for its product.
 fn allows_zeros_at_end(set: &RuleSet) -> bool {
     set.lowered_severities().any(|(code, _)| code == &code::TAR_ZEROS_AT_END)
@@ -299,6 +312,11 @@ fn describe_missing_data(members: &MemberCounts) -> &'static str {
     } else {
         "no file in it has usable content: each is empty, contains only zeros, or is not what its name suggests"
     }
+}
+
+/// Whether the options accept an intact backup whose completeness cannot be checked.
+fn allows_unknown(options: &VerifyOptions) -> bool {
+    options.selection == RuleSelection::AutoOrLast && options.rules.last().is_some_and(|set| set.id() == ARCHIVE_ONLY)
 }
 
 /// Whether the options require that an archive of an unknown product contains data.

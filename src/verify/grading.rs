@@ -22,6 +22,8 @@ pub(crate) struct Grading {
     /// Whether a receipt proves that `veritar backup command` has verified and published these bytes. That command
     /// accepts an archive that no rules match.
     pub(crate) needs_no_rules: bool,
+    /// Whether SQL is accepted if it ends cleanly, although it has no end marker.
+    pub(crate) needs_no_end_marker: bool,
 }
 
 impl Grading {
@@ -40,9 +42,13 @@ impl Grading {
         if code == &code::ENTRY_LINK_OUTSIDE {
             // A directory is not extracted, so its links cannot lead anywhere unexpected.
             self.format == Some(Format::Folder)
-        } else if [&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED, &code::REDIS_TRUNCATED].contains(&code) {
+        } else if [&code::SQL_TRUNCATED, &code::SQLITE_TRUNCATED, &code::REDIS_TRUNCATED, &code::EXPORT_TRUNCATED]
+            .contains(&code)
+        {
             // A truncated layer already explains why the dump inside it is truncated.
             self.format == Some(Format::File) && !self.is_complete
+        } else if code == &code::SQL_NO_END {
+            self.needs_no_end_marker
         } else if code == &code::RULES_NONE {
             self.needs_no_rules && self.is_complete
         } else {

@@ -469,7 +469,7 @@ impl ArchiveReader {
 /// Content in an unknown format makes the verdict inconclusive. A short text or an error message under the name of a
 /// backup gets another code, because it shows that the backup failed.
 fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileName<'_>) -> &'static Code {
-    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText);
+    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText | ContentKind::DisplacedDatabase);
     let is_failed_backup = is_text && treatment(kind, name.promise(), ContentOrigin::Named) == Treatment::Fail;
     if is_failed_backup && detected == &code::SOURCE_UNRECOGNISED { &code::SOURCE_NO_ARCHIVE } else { detected }
 }

@@ -6,7 +6,9 @@ use veritar_core::code::{self, OnError};
 use veritar_core::decode_text;
 use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
 
+use super::export::is_export;
 use super::name::{ExpectedContent, FileName};
+use super::sql_dump::has_export_header;
 use super::treatment::ContentOrigin;
 use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
 use crate::cpio::CpioVariant;
@@ -51,7 +53,7 @@ pub enum ContentKind {
     Cpio,
     /// A zip archive, which may be damaged. Documents and packages in this format are not included.
     Zip,
-    /// A database, or a dump that a known program wrote.
+    /// A database, a dump that a known program wrote, or an export.
     File(SingleFile),
     /// SQL that a person or an unknown program wrote. Its end may not be marked.
     Script,
@@ -69,6 +71,8 @@ pub enum ContentKind {
     Mangled,
     /// An SQL dump that was converted to UTF-16, as Windows PowerShell 5 does with redirected output.
     RecodedDump,
+    /// A database that has text before its signature.
+    DisplacedDatabase,
     /// Content that is known not to be a backup, such as a long text, a picture or a public key.
     Ordinary,
     /// Binary data of an unknown format.
@@ -101,6 +105,7 @@ pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Conte
         .or_else(|| detect_archive(head, required_header))
         .or_else(|| detect_zip(name, head, origin, has_plain_name))
         .or_else(|| detect_sql(name, head, origin))
+        .or_else(|| is_export(name, head, origin).then_some(ContentKind::File(SingleFile::Export)))
         .unwrap_or_else(|| classify_unrecognised(name, head, origin, has_plain_name))
 }
 
@@ -199,7 +204,7 @@ fn detect_sql(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Option<
         return None;
     }
     match detect_sql_dump(head) {
-        Some(_) if origin != ContentOrigin::Member && is_heidisql_export(head) => {
+        Some(_) if origin == ContentOrigin::Found && is_called_dump && has_export_header(head) => {
             Some(ContentKind::File(SingleFile::SqlDump))
         }
         Some(start) if start.program == SqlProgram::Unknown => Some(ContentKind::Script),
@@ -208,14 +213,21 @@ fn detect_sql(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Option<
     }
 }
 
-/// Whether `head` begins an export of a version of HeidiSQL whose last line shows that it is complete.
-fn is_heidisql_export(head: &[u8]) -> bool {
-    let has_line = |start: &[u8]| head.split(|byte| *byte == b'\n').any(|line| line.starts_with(start));
-    has_line(b"-- HeidiSQL ") && has_line(b"/*!40111 SET @OLD_SQL_NOTES")
+/// Whether text, such as a program's message, comes before the signature of a database.
+fn is_displaced_database(head: &[u8]) -> bool {
+    let is_text = |byte: &&u8| !byte.is_ascii_control() || byte.is_ascii_whitespace() || **byte == 0x1B;
+    let text_bytes = head.iter().take_while(is_text).count();
+    // Signatures begin with text themselves, and are followed by binary data.
+    let starts = text_bytes.saturating_sub(32).max(1)..=text_bytes;
+    text_bytes < head.len()
+        && starts.filter_map(|start| head.get(start..)).any(|rest| SingleFile::of_magic(rest).is_some())
 }
 
 /// Classifies content that veritar cannot check.
 fn other_content(name: FileName<'_>, head: &[u8]) -> ContentKind {
+    if is_displaced_database(head) {
+        return ContentKind::DisplacedDatabase;
+    }
     let is_text = is_text(head);
     let short_text = match std::str::from_utf8(head) {
         Ok(text) if is_text && MESSAGE_BYTES.contains(&head.len()) => classify_short_text(name, text),

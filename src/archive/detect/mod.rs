@@ -12,6 +12,7 @@
 //! Named files, directory searches and members all use [`classify`] and [`treatment()`].
 
 mod content;
+mod export;
 mod name;
 mod redis;
 mod sql_dump;
@@ -21,6 +22,7 @@ mod treatment;
 use veritar_envelope::is_bbolt;
 
 pub use content::{ContentKind, HEAD_BYTES, classify};
+pub(crate) use export::EXPORT_PATH;
 pub use name::{ExpectedContent, FileName};
 pub use redis::{RDB_HEADER_BYTES, rdb_version};
 pub use sql_dump::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump, may_start_sql_dump};
@@ -39,6 +41,8 @@ pub enum SingleFile {
     PostgresDump,
     /// A snapshot of Redis or Valkey.
     RedisSnapshot,
+    /// Data in JSON, JSON Lines, XML or CSV.
+    Export,
 }
 
 impl SingleFile {
@@ -57,6 +61,7 @@ impl SingleFile {
             Self::Sqlite => "SQLite database",
             Self::PostgresDump => "PostgreSQL dump",
             Self::RedisSnapshot => "Redis snapshot",
+            Self::Export => "export",
         }
     }
 

@@ -110,6 +110,20 @@ impl<'a> FileName<'a> {
         suffixes.split(|byte| *byte == b'.').any(|suffix| is_one_of(suffix, &["zip"]))
     }
 
+    pub(super) fn is(self, name: &[u8]) -> bool {
+        self.name == name
+    }
+
+    /// Whether the last suffix before those of layers is one of `known`.
+    pub fn has_inner_suffix(self, known: &[&str]) -> bool {
+        split_suffix(without_layer_suffixes(self.name)).is_some_and(|(_, suffix)| is_one_of(suffix, known))
+    }
+
+    /// Whether the name is like `export.json` or `db-2026-12-01.xml`.
+    pub(super) fn suggests_export(self) -> bool {
+        mentions_backup(self.name) || contains(self.name, "export") || is_dated(self.name)
+    }
+
     /// Whether any suffix is `zip`, as in `site.zip.old` or `site.zip.aa`.
     pub(super) fn has_zip_suffix(self) -> bool {
         self.name.split(|byte| *byte == b'.').skip(1).any(|suffix| is_one_of(suffix, &["zip"]))

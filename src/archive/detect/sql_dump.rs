@@ -76,9 +76,41 @@ fn is_mysql_setting(line: &[u8]) -> bool {
 /// Whether the line starts a statement that is common at the start of dumps. Keywords that could also start a shell
 /// script or a sentence must be in upper case.
 fn is_statement(line: &[u8]) -> bool {
-    let any_case: [&[u8]; 5] =
-        [b"CREATE TABLE ", b"CREATE DATABASE ", b"DROP TABLE ", b"DROP DATABASE ", b"INSERT INTO "];
-    let upper_case: [&[u8]; 5] = [b"SET ", b"USE ", b"BEGIN;", b"START TRANSACTION;", b"ALTER TABLE "];
+    const CHANGES: [&[u8]; 3] = [b"CREATE ", b"DROP ", b"ALTER "];
+    const OBJECTS: [&[u8]; 12] = [
+        b"TABLE",
+        b"DATABASE",
+        b"SCHEMA",
+        b"SEQUENCE",
+        b"EXTENSION",
+        b"OR REPLACE",
+        b"ROLE",
+        b"USER",
+        b"TYPE",
+        b"VIEW",
+        b"FUNCTION",
+        b"INDEX",
+    ];
+    let is_object = |rest: &[u8]| OBJECTS.iter().any(|object| rest.trim_ascii_start().starts_with(object));
+    if CHANGES.iter().filter_map(|word| line.strip_prefix(*word)).any(is_object) {
+        return true;
+    }
+    let any_case: [&[u8]; 9] = [
+        b"CREATE TABLE ",
+        b"CREATE DATABASE ",
+        b"DROP TABLE ",
+        b"DROP DATABASE ",
+        b"INSERT INTO ",
+        b"INSERT  INTO ",
+        b"REPLACE INTO ",
+        b"LOCK TABLES ",
+        b"SET NAMES ",
+    ];
+    let upper_case: [&[u8]; 7] =
+        [b"SET ", b"USE ", b"BEGIN;", b"START TRANSACTION;", b"PRAGMA ", b"INSERT ", b"TRUNCATE "];
+    if line.starts_with(b"COPY ") && line.ends_with(b" FROM stdin;") {
+        return true;
+    }
     let starts = |start: &&[u8]| line.get(..start.len()).is_some_and(|word| word.eq_ignore_ascii_case(start));
     any_case.iter().any(starts) || upper_case.iter().any(|start| line.starts_with(start))
 }
@@ -143,17 +175,41 @@ pub fn detect_sql_dump(head: &[u8]) -> Option<SqlStart<'_>> {
         if line.contains(&0) {
             break;
         }
+        if preamble.skip_comment(line) {
+            continue;
+        }
         if let Some(program) = SqlProgram::of_first_line(line) {
+            if is_script_for_sqlite(head.get(offset..).unwrap_or_default()) {
+                return Some(SqlStart { program: SqlProgram::Unknown, message: None, offset: Some(offset) });
+            }
             return Some(preamble.start_at_first_line(program, offset));
         }
         if let Some(start) = preamble.start_at_statement(line, offset) {
-            return Some(start);
+            // People add statements before a dump, such as one that creates a user.
+            let comments = head.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"-- "));
+            let later = comments.map(<[u8]>::trim_ascii).find_map(SqlProgram::of_first_line);
+            return Some(SqlStart { program: later.unwrap_or(start.program), ..start });
         }
         if preamble.add_line(line, offset).is_break() {
             break;
         }
     }
     preamble.start_without_dump(text_offset)
+}
+
+/// Whether `text` has the first line of a dump by `sqlite3`, but not the `BEGIN TRANSACTION` that follows in a dump.
+fn is_script_for_sqlite(text: &[u8]) -> bool {
+    let rest = text.strip_prefix(b"PRAGMA foreign_keys=OFF;").unwrap_or_default();
+    rest.contains(&b';') && memchr::memmem::find(rest, b"BEGIN TRANSACTION;").is_none()
+}
+
+/// Whether the comments at the start of SQL say that a program has exported it.
+pub(super) fn has_export_header(head: &[u8]) -> bool {
+    const WORDS: [&str; 8] =
+        ["dump", "export", "backup", "data transfer", "heidisql", "sqlyog", "tableplus", "sqlitestudio"];
+    let comments = detect_sql_dump(head).and_then(|start| head.get(..start.offset?)).unwrap_or_default();
+    let comments = String::from_utf8_lossy(comments).to_ascii_lowercase();
+    WORDS.iter().any(|word| comments.contains(word))
 }
 
 /// A summary of the lines before the start of a dump.
@@ -165,15 +221,29 @@ struct Preamble<'a> {
     other_line: Option<(usize, &'a [u8])>,
     has_sandbox: bool,
     has_comments: bool,
+    /// Whether a comment that began with `/*` is still open.
+    is_in_comment: bool,
+    /// Whether a known statement has followed `other_line`.
+    has_later_statement: bool,
 }
 
 impl<'a> Preamble<'a> {
+    /// Returns whether `line` belongs to a comment between `/*` and `*/` that MySQL does not execute.
+    fn skip_comment(&mut self, line: &[u8]) -> bool {
+        let begins = line.starts_with(b"/*") && !line.starts_with(b"/*!") && !line.starts_with(b"/*M!");
+        if !begins && !self.is_in_comment {
+            return false;
+        }
+        self.has_comments = true;
+        self.is_in_comment = memchr::memmem::find(line, b"*/").is_none();
+        true
+    }
+
     /// Describes a dump that has the usual first line of `program` at `offset`.
     fn start_at_first_line(&self, program: SqlProgram, offset: usize) -> SqlStart<'a> {
         let program = if self.has_sandbox { SqlProgram::MariadbDump } else { program };
         match (self.program_message, self.other_line) {
             (Some((_, message)), _) => SqlStart { program, message: Some(message), offset: Some(offset) },
-            // People add statements before a dump, such as one that creates a user.
             (None, Some((line_offset, line))) if program.begins_statement(line) => {
                 SqlStart { program, message: None, offset: Some(line_offset) }
             }
@@ -210,9 +280,10 @@ impl<'a> Preamble<'a> {
             self.has_sandbox = true;
         } else if let Some(program) = SqlProgram::from_message(line) {
             self.program_message.get_or_insert((program, line));
-        } else if line.starts_with(b"--") || line.starts_with(b"# ") {
+        } else if line.starts_with(b"--") || (line.starts_with(b"#") && !line.starts_with(b"#!")) {
             self.has_comments |= line != b"--";
         } else if self.program_message.is_none() && !line.is_empty() {
+            self.has_later_statement |= is_statement(line);
             if !is_message(line) {
                 return ControlFlow::Break(());
             }
@@ -229,7 +300,11 @@ impl<'a> Preamble<'a> {
         if self.has_sandbox {
             return Some(SqlStart { program: SqlProgram::MariadbDump, message: None, offset: Some(text_offset) });
         }
-        None
+        // A script can begin with any statement. A more usual one must follow, because prose can begin alike.
+        let (offset, line) = self.other_line.filter(|_| self.has_later_statement)?;
+        let dialects = [SqlProgram::PgDump, SqlProgram::MysqlDump, SqlProgram::Sqlite];
+        let is_sql = line.starts_with(b"/*!") || dialects.iter().any(|dialect| dialect.begins_statement(line));
+        is_sql.then_some(SqlStart { program: SqlProgram::Unknown, message: None, offset: Some(offset) })
     }
 }
 

@@ -48,9 +48,10 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOri
         }
 
         // Other SQL in UTF-16 may be intact, because the tools of SQL Server write it.
-        (Kind::RecodedDump, _) => (Fail, Fail, Fail),
+        (Kind::RecodedDump | Kind::DisplacedDatabase, _) => (Fail, Fail, Fail),
 
-        (Kind::Script, WrappedDump) => (Check, Check, Skip),
+        (Kind::Script, Dump | WrappedDump) => (Check, Check, Check),
+        (Kind::Script, Sql | WrappedPossibleDump | Database | Hint) => (Check, Skip, Check),
         (Kind::Script, _) => (Check, Skip, Skip),
 
         // An empty member is only a warning, because tar may have packed its own output file while that was still

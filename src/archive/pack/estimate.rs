@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use veritar_core::{Limits, escaped_path};
+use veritar_core::escaped_path;
 
 use super::{PackOptions, sparse};
 
@@ -26,7 +26,7 @@ const RECORD_BLOCKS: u64 = 20;
 /// Returns the size of a file without its holes, or `None` if it would not be stored as a sparse file.
 fn without_holes(path: &Path, size: u64) -> Option<u64> {
     let file = File::open(path).ok()?;
-    let Ok(Some(regions)) = sparse::regions(&file, size, Limits::default().sparse_regions) else { return None };
+    let Ok(Some(regions)) = sparse::regions(&file, size, crate::tar::MAX_WRITTEN_REGIONS) else { return None };
     Some(regions.iter().map(|region| region.bytes).sum())
 }
 

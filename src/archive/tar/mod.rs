@@ -73,3 +73,4 @@ pub use sparse::SparseMapError;
 #[doc(inline)]
 pub use veritar_core::Region;
 pub use volume::{Continuation, VolumeHeader};
+pub(crate) use write::MAX_WRITTEN_REGIONS;

@@ -20,6 +20,9 @@ use super::member::MAX_SIZE;
 #[doc(inline)]
 pub use veritar_core::{HeaderFields, ToHeaderFields};
 
+/// Earlier releases and the Rust library tar-core read no more regions than these.
+pub(crate) const MAX_WRITTEN_REGIONS: u64 = 10_000;
+
 /// Size of a record: twenty blocks, the default blocking factor of tar. An archive ends at a whole record.
 pub const RECORD_BYTES: u64 = 10_240;
 
@@ -222,7 +225,7 @@ fn check(entry: &Entry<'_>, regions: &[Region]) -> Result<EntryType, HeaderError
         ("path-bytes-warn", limits.path_bytes_warn, to_u64(entry.path.len())),
         ("path-depth", limits.path_depth, depth),
         // The map may need one more region at its end.
-        ("sparse-regions", limits.sparse_regions, to_u64(regions.len()).saturating_add(1)),
+        ("sparse-regions", MAX_WRITTEN_REGIONS, to_u64(regions.len()).saturating_add(1)),
     ] {
         if wanted > limit {
             return Err(HeaderError::Limit(name, limit, wanted));

@@ -8,7 +8,7 @@ use veritar_io::{CHUNK_BYTES, Source};
 
 use super::sink::{MemberAction, Segment, Sink};
 use super::tar_walk::WalkSummary;
-use crate::detect::SingleFile;
+use crate::detect::{EXPORT_PATH, SingleFile};
 use crate::tar::{ByteCounts, EndMarker};
 
 /// etcd stores its data in the bbolt format, whose files begin with a *meta page*. This many bytes of that page are
@@ -48,6 +48,7 @@ impl SingleFile {
             Self::Sqlite => b"database.sqlite",
             Self::PostgresDump => b"database.pgdump",
             Self::RedisSnapshot => b"database.rdb",
+            Self::Export => EXPORT_PATH,
         }
     }
 
@@ -56,7 +57,7 @@ impl SingleFile {
             // The digest at the end of a snapshot covers everything before it, so the size must be known in advance.
             // The length of a stream is unknown, so the size is computed from the header.
             Self::EtcdSnapshot => etcd_snapshot_size(source.peek(BBOLT_HEAD_BYTES)?),
-            Self::SqlDump => {
+            Self::SqlDump | Self::Export => {
                 let available = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
                 if available > MAX_SIZED_DUMP_BYTES { UNKNOWN_SIZE } else { available as u64 }
             }

@@ -1,5 +1,7 @@
 //! Finds the central directory from the end of an archive that is in memory or mapped.
 
+use std::ops::Range;
+
 use veritar_core::{to_u64, to_usize};
 
 use super::records::{CentralEntry, End, Record};
@@ -12,8 +14,25 @@ pub(crate) const MAX_END_BYTES: usize = Record::End.fixed_bytes() + u16::MAX as 
 /// It supplies modes and sizes before the members are read. It proves nothing, because the walk reads the directory
 /// again when it gets there, and compares that with the members.
 pub(crate) struct Directory {
-    /// The entries, sorted by their offsets. These are offsets in the file, even if other data precedes the archive.
-    pub(crate) entries: Vec<CentralEntry>,
+    /// The entries, sorted by their offsets.
+    pub(crate) entries: Vec<EntryPlace>,
+}
+
+/// Says where a member and its entry are. The entry is parsed again when it is needed, which saves memory.
+#[derive(Clone, Copy)]
+pub(crate) struct EntryPlace {
+    /// The offset of the member in the file, even if other data precedes the archive.
+    pub(crate) offset: u64,
+    /// The distance from the entry to the end of the file.
+    from_end: usize,
+}
+
+impl EntryPlace {
+    /// Parses the entry. `rest` is the file from any offset on.
+    pub(crate) fn read(self, rest: &[u8]) -> Option<CentralEntry> {
+        let record = Record::CentralEntry.at_start_of(rest.get(rest.len().checked_sub(self.from_end)?..)?)?;
+        Some(CentralEntry { offset: self.offset, ..CentralEntry::parse(record) })
+    }
 }
 
 impl Directory {
@@ -23,12 +42,11 @@ impl Directory {
         let mut entries = Vec::new();
         let mut allowed_bytes = max_bytes;
         while !rest.is_empty() {
-            let record = Record::CentralEntry.at_start_of(rest)?;
-            let mut entry = CentralEntry::parse(record);
-            entry.offset = entry.offset.checked_add(prefix_bytes)?;
-            allowed_bytes = allowed_bytes.checked_sub(entry.common.held_bytes())?;
-            entries.push(entry);
-            rest = rest.get(record.len()..)?;
+            let record = Record::CentralEntry.at_start_of(file.get(rest.clone())?)?;
+            let offset = CentralEntry::parse(record).offset.checked_add(prefix_bytes)?;
+            allowed_bytes = allowed_bytes.checked_sub(to_u64(size_of::<EntryPlace>()))?;
+            entries.push(EntryPlace { offset, from_end: file.len() - rest.start });
+            rest.start += record.len();
         }
         entries.sort_by_key(|entry| entry.offset);
         Some(Self { entries })
@@ -36,23 +54,23 @@ impl Directory {
 
     /// Whether `file` ends with a central directory that lists a member.
     pub(crate) fn is_at_end_of(file: &[u8]) -> bool {
-        locate(file).is_some_and(|(directory, _)| Record::CentralEntry.at_start_of(directory).is_some())
+        locate(file).and_then(|(directory, _)| Record::CentralEntry.at_start_of(file.get(directory)?)).is_some()
     }
 
     /// Returns the entries of the members that begin at `offset` or later.
-    pub(crate) fn starting_from(&self, offset: u64) -> &[CentralEntry] {
+    pub(crate) fn starting_from(&self, offset: u64) -> &[EntryPlace] {
         let index = self.entries.partition_point(|entry| entry.offset < offset);
         self.entries.get(index..).unwrap_or_default()
     }
 
-    pub(crate) fn at(&self, offset: u64) -> Option<&CentralEntry> {
+    pub(crate) fn at(&self, offset: u64) -> Option<&EntryPlace> {
         self.starting_from(offset).first().filter(|entry| entry.offset == offset)
     }
 }
 
-/// Returns the bytes of the central directory, and the number of bytes that were put before the archive after it had
+/// Returns the position of the central directory, and the number of bytes that were put before the archive after it had
 /// been written.
-fn locate(file: &[u8]) -> Option<(&[u8], u64)> {
+fn locate(file: &[u8]) -> Option<(Range<usize>, u64)> {
     let search_start = file.len().saturating_sub(MAX_END_BYTES);
     let searched = file.get(search_start..)?;
     let (end_offset, record) = memchr::memmem::rfind_iter(searched, Record::END_SIGNATURE)
@@ -63,7 +81,7 @@ fn locate(file: &[u8]) -> Option<(&[u8], u64)> {
         return None;
     }
     let start = directory_end.checked_sub(to_usize(end.directory_bytes))?;
-    Some((file.get(start..directory_end)?, to_u64(start).checked_sub(end.directory_offset)?))
+    Some((start..directory_end, to_u64(start).checked_sub(end.directory_offset)?))
 }
 
 /// Returns the offset and the content of the zip64 end record, if there is one before the record at `end_offset`.

@@ -11,7 +11,7 @@ mod directory;
 mod metadata;
 mod records;
 
-pub(crate) use comparison::{ReadMember, compare};
-pub(crate) use directory::{Directory, MAX_END_BYTES};
+pub(crate) use comparison::ReadMembers;
+pub(crate) use directory::{Directory, EntryPlace, MAX_END_BYTES};
 pub(crate) use metadata::Metadata;
 pub(crate) use records::{CentralEntry, Descriptor, End, LocalHeader, Record, Sums, is_zip_start};

@@ -9,7 +9,7 @@ use veritar_history::{BackupTime, ChainLink, Facts, Level, SeriesPosition, TimeS
 use super::grouping::{File, Group, Member};
 use super::renamed;
 use crate::assessment::AuditOptions;
-use crate::record::{AuditedArchive as _, irregular_end};
+use crate::record::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 
 /// One run of a backup job.
 #[derive(Debug)]
@@ -20,6 +20,8 @@ pub(super) struct Backup {
     pub(super) condition: Condition,
     /// Whether the archive has a warning that it may have lost data. It can pass all the same.
     pub(super) may_have_lost_data: bool,
+    /// The members with bad content, if the archive around them is intact.
+    pub(super) bad_members: Vec<String>,
     pub(super) time: Option<BackupTime>,
     /// The size of the file.
     pub(super) bytes: u64,
@@ -75,7 +77,7 @@ impl Condition {
         }
 
         let with_severity = |severity| record.findings.iter().filter(move |finding| finding.severity == severity);
-        let errors = || with_severity(Severity::Error).filter(|finding| finding.code != code::RULES_NONE.id);
+        let errors = || with_severity(Severity::Error).filter(|finding| !doubts_only_completeness(finding));
         let warning = with_severity(Severity::Warning).next();
         let is_failure =
             |finding: &&Finding| code::find(&finding.code).is_some_and(|code| code.on_error == OnError::Fail);
@@ -109,6 +111,23 @@ impl Condition {
             Self::Unchecked(_) => "unchecked",
         }
     }
+}
+
+/// Returns `None` unless the archive was read completely, and all its errors are about the content of members.
+fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
+    // Only a complete read gives a census, and with it this figure.
+    record.facts().volatile_bytes?;
+    let errors = record
+        .findings
+        .iter()
+        .filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding));
+    let member = |finding: &Finding| {
+        let path = finding.entry.clone().filter(|_| !finding.code.starts_with("entry/"))?;
+        Some(escaped_short(&path.into_bytes().ok()?))
+    };
+    let mut members: Vec<String> = errors.map(member).collect::<Option<_>>()?;
+    members.dedup();
+    Some(members)
 }
 
 pub(super) fn warns_of_data_loss(finding: &Finding) -> bool {
@@ -145,6 +164,7 @@ impl Backup {
                 .map(|volatile| content_bytes.saturating_sub(volatile)),
             condition,
             may_have_lost_data: record.is_some_and(|record| record.findings.iter().any(warns_of_data_loss)),
+            bad_members: record.and_then(bad_members).unwrap_or_default(),
             time: member.dated.time,
             bytes,
             is_incremental,

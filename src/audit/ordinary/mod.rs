@@ -110,7 +110,8 @@ impl SeriesAudit {
     pub fn as_reported(&self, index: usize, mut record: ArchiveRecord) -> ArchiveRecord {
         if self.accepted.contains(&index) {
             record.verdict = Overall::Pass;
-            for finding in record.findings.iter_mut().filter(|finding| finding.code == code::RULES_NONE.id) {
+            for finding in record.findings.iter_mut().filter(|finding| crate::record::doubts_only_completeness(finding))
+            {
                 finding.severity = Severity::Info;
             }
         }
@@ -202,6 +203,16 @@ impl Series {
     /// Describes what a restore at `now` loses. Returns `None` if the series is ready, or if that cannot be said.
     fn loss(&self, now: Timestamp) -> Option<String> {
         let Some(restored) = self.restored().last() else {
+            if let Some(backup) = self.existing().filter(|backup| !backup.bad_members.is_empty()).last() {
+                let members = match backup.bad_members.as_slice() {
+                    [only] => only.clone(),
+                    several => format!("{} members", several.len()),
+                };
+                let archive = shell_quoted(&backup.path);
+                return Some(format!(
+                    "the content of {members}; `veritar extract {archive} --to DIRECTORY` returns the rest"
+                ));
+            }
             let is_certain = self.existing().all(|backup| !matches!(backup.condition, Condition::Unchecked(_)));
             return is_certain.then(|| "everything, because no backup can be restored".to_owned());
         };

@@ -151,13 +151,13 @@ mod tests {
 
     /// A new limit or a new default changes this text, and so makes audits verify all archives again.
     const DEFAULT_LIMITS: &str = "Limits { \
-        extension_bytes: 1048576, extension_headers: 16, sparse_regions: 10000, hole_bytes: \
+        extension_bytes: 1048576, extension_headers: 16, sparse_regions: 2097152, hole_bytes: \
         34359738368, path_bytes_warn: 4095, path_bytes: 65536, path_depth: 1024, layers: 4, nested_archives: 4, \
         openpgp_nesting: 4, openpgp_session_keys: 64, openpgp_packet_bytes: 1048576, openpgp_chunk_bytes: \
         67108864, ratio: 1000, ratio_after_bytes: 1073741824, budget_bytes: 2147483648, inner_archives: 25000, \
         temporary_bytes: 1073741824, salvage_work_bytes: 268435456, par2_growth_bytes: 1073741824, \
         output_bytes: 0, decoder_memory: 134217728, findings_per_code: 100, unique_paths: 16777216, \
-        symlink_bytes: 67108864, hard_link_bytes: 268435456, symlink_steps: 40, probe_bytes: 16777216, \
+        symlink_bytes: 536870912, hard_link_bytes: 268435456, symlink_steps: 40, probe_bytes: 16777216, \
         raft_held_bytes: 33554432, bbolt_pages: 4194304, bbolt_overlaps: 64, sqlite_pages: 16777216, \
         sqlite_log_bytes: 268435456, references: 16777216, layer_bytes: 10000000000, group_numbers: 67108864, \
         roots: 4096, evidence: 16384, checksum_bytes: 268435456, certificates: 256, compared_bytes: 1073741824, \

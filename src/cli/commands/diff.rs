@@ -28,6 +28,9 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
+/// A comparison cannot omit the digest of a sparse disk image, so it hashes more holes than a verification.
+const COMPARED_HOLE_BYTES: u64 = 1 << 40;
+
 const EXAMPLES: &str = "\
 Examples:
   # Show what changed between two backups
@@ -124,7 +127,10 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     let archive_and_directory = archive_and_directory(args)?;
     let ignored = ignored(args);
     let hash = if ignored.contains(&Property::Content) { "none" } else { "sha256" };
-    let options = options::read_options(&args.reading, hash, "none")?;
+    let mut options = options::read_options(&args.reading, hash, "none")?;
+    if options.limits.hole_bytes == veritar_core::Limits::default().hole_bytes {
+        options.limits.hole_bytes = COMPARED_HOLE_BYTES;
+    }
     let filter = PathFilter::new(&args.only, &args.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
     let mut reader = SideReader { args, options, secrets, exit: Exit::Pass, last_read: ReadFacts::default() };

@@ -39,6 +39,15 @@ pub(super) fn unlock(
             );
             return Ok(Err(Problem::new(&code::LIMIT_REACHED, 0, message)));
         }
+        // The library would abort the process if its allocation failed.
+        let mut trial = Vec::<u8>::new();
+        if trial.try_reserve_exact(veritar_core::to_usize(memory)).is_err() {
+            let message = format!(
+                "scrypt needs {memory} bytes of memory, which the system refuses; raise the memory limit of the process"
+            );
+            return Ok(Err(Problem::new(&code::LIMIT_REACHED, 0, message)));
+        }
+        drop(std::hint::black_box(trial));
         return try_passphrases(header, input, secrets, work_factor, || limits.budget().add_work(memory));
     }
     if header.supported_types.is_empty() {

@@ -11,8 +11,11 @@ use veritar_archive::SqlProgram;
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
+use super::charset::CharsetCheck;
 use super::cutoff::Cutoff;
 use super::end_marker::EndMarker;
+use super::generated::GeneratedValues;
+use super::lines::text_after;
 use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
@@ -33,6 +36,8 @@ pub(super) struct DumpContents {
     missing_markers: Vec<EndMarker>,
     /// Whether the dump has opened with a line that requires an end marker.
     expects_marker: bool,
+    /// Whether the writer may save the collation without restoring it, as phpMyAdmin did before version 3.5.
+    may_keep_collation: bool,
     /// Whether the dump contains a PostgreSQL database. The output of `pg_dumpall --globals-only` does not.
     has_database: bool,
     /// Offset of the last end marker.
@@ -45,7 +50,7 @@ pub(super) struct DumpContents {
     /// The key of a `\restrict` command that has not been lifted yet. A complete dump ends with the matching
     /// `\unrestrict`.
     restriction: Option<Vec<u8>>,
-    /// Whether the current lines are those of a routine or trigger of MySQL.
+    /// Whether the current lines are those of a routine or trigger of MySQL or SQLite.
     is_in_routine: bool,
     /// The offset at which another dump begins although the previous one has not ended.
     restarted_at: Option<u64>,
@@ -68,6 +73,7 @@ pub(super) struct DumpContents {
     schema: Vec<u8>,
     rows: Option<u64>,
     characters: CharsetCheck,
+    generated: GeneratedValues,
     pub(super) meter: TableMeter,
 }
 
@@ -77,6 +83,7 @@ impl DumpContents {
             program,
             missing_markers: Vec::new(),
             expects_marker: false,
+            may_keep_collation: program == SqlProgram::Unknown,
             has_database: false,
             ended_at: None,
             has_statement: false,
@@ -97,6 +104,7 @@ impl DumpContents {
             schema: Vec::new(),
             rows: None,
             characters: CharsetCheck::default(),
+            generated: GeneratedValues::default(),
             meter: TableMeter::default(),
         }
     }
@@ -137,6 +145,9 @@ impl DumpContents {
                 self.syntax.add_command(text, offset);
                 self.add_command(text.trim_ascii());
             }
+            DumpPart::Unfinished(start) if start.ends_with(b"\n") && self.is_commit(start) => {
+                self.add_marker(EndMarker::Commit, offset);
+            }
             DumpPart::Unfinished(start) => {
                 self.find_message(start, offset);
                 self.syntax.add_unfinished(self.program, start, offset);
@@ -150,13 +161,17 @@ impl DumpContents {
                     b"BEGIN TRANSACTION" if self.program == SqlProgram::Sqlite => {
                         self.expect_marker(EndMarker::Commit, offset)
                     }
-                    b"COMMIT" => self.add_marker(EndMarker::Commit, offset),
+                    start if start.eq_ignore_ascii_case(b"END") && self.is_in_routine => self.is_in_routine = false,
+                    start if self.is_commit(start) => self.add_marker(EndMarker::Commit, offset),
                     b"ROLLBACK" if self.program == SqlProgram::Sqlite => {
                         self.add_marker(EndMarker::Commit, offset);
                         // `sqlite3` ends a dump with this line instead of `COMMIT` if it could not read the database.
                         self.first_message.get_or_insert_with(|| (offset, quoted(b"ROLLBACK; -- due to errors")));
                     }
-                    start => self.has_content |= !start.starts_with(b"PRAGMA "),
+                    start => {
+                        self.has_content |= !start.starts_with(b"PRAGMA ");
+                        self.is_in_routine |= start.starts_with(b"CREATE TRIGGER");
+                    }
                 }
             }
             DumpPart::DumpInRows => {
@@ -167,6 +182,12 @@ impl DumpContents {
             }
             DumpPart::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
         }
+    }
+
+    fn is_commit(&self, statement: &[u8]) -> bool {
+        let is = |words: &&str| statement.trim_ascii_end().eq_ignore_ascii_case(words.as_bytes());
+        let is_bare_end = self.program == SqlProgram::Sqlite && !self.is_in_routine && is(&"END");
+        is_bare_end || ["COMMIT", "COMMIT TRANSACTION", "END TRANSACTION"].iter().any(is)
     }
 
     /// Adds a part of a dump by MySQL, MariaDB or phpMyAdmin. It is only checked for syntax errors, because everything
@@ -260,6 +281,7 @@ impl DumpContents {
             return;
         }
         self.meter.add_statement(line, offset);
+        self.generated.add_line(line, offset);
         if let Some(text) = line.strip_prefix(b"--") {
             self.add_mysql_comment(text.trim_ascii(), offset);
         } else {
@@ -306,6 +328,10 @@ impl DumpContents {
             self.add_marker(EndMarker::Mysql, offset);
         } else if text.starts_with(b"Dump end time") {
             self.add_marker(EndMarker::MysqlPump, offset);
+        } else if text.starts_with(b"PostgreSQL database ") {
+            self.add_postgres_comment(text, offset);
+        } else if let Some([b'2', b'.', ..] | [b'3', b'.', b'0'..=b'4', ..]) = text.strip_prefix(b"version ") {
+            self.may_keep_collation |= self.program == SqlProgram::PhpMyAdmin;
         } else if text.starts_with(b"Dumping data for table") {
             self.has_data_part = true;
         } else if text.starts_with(b"failed on view") {
@@ -354,8 +380,9 @@ impl DumpContents {
         self.characters.find_question_mark(bytes);
     }
 
-    /// Returns where a MySQL dump breaks off, or `None` if it ends after a statement. `tail` holds its last bytes.
-    pub(super) fn mysql_cutoff(&self, tail: &[u8]) -> Option<Cutoff> {
+    /// Returns where a MySQL dump breaks off, or `None` if it ends after a statement. `tail` holds its last bytes, and
+    /// `by_syntax` is the answer of the statement reader.
+    pub(super) fn mysql_cutoff(&self, tail: &[u8], by_syntax: Option<Cutoff>) -> Option<Cutoff> {
         let tail = tail.trim_ascii_end();
         let last_line = tail.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
         if self.is_in_routine {
@@ -363,7 +390,7 @@ impl DumpContents {
         } else if !self.has_statement && !self.expects_marker {
             Some(Cutoff::BeforeFirstStatement)
         } else if tail.ends_with(b";") || last_line.starts_with(b"--") {
-            None
+            by_syntax.filter(|_| self.ended_at.is_none())
         } else {
             Some(Cutoff::InStatement)
         }
@@ -387,8 +414,10 @@ impl DumpContents {
     /// Whether it is impossible to tell if the dump is complete or truncated.
     fn is_end_uncertain(&self, cutoff: Option<Cutoff>) -> bool {
         match self.program {
-            // The syntax of an unknown program may differ, so a cutoff proves nothing. Only an end marker is reliable.
-            SqlProgram::Unknown => !self.expects_marker || !self.missing_markers.is_empty(),
+            _ if self.may_keep_collation => {
+                let [_, (_, collation)] = SAVED_VARIABLES;
+                cutoff.is_none() && (!self.expects_marker || self.missing_markers == [EndMarker::Variable(collation)])
+            }
             // `sqlite3` always writes its end marker, so a dump without one is certainly truncated.
             SqlProgram::Sqlite => false,
             // The other programs can omit the marker. Such a dump may have been truncated between two statements.
@@ -419,7 +448,7 @@ impl DumpContents {
     fn describe_cutoff(&self, cutoff: Option<Cutoff>) -> Option<String> {
         match cutoff {
             // An unfinished statement after the end marker is stray text, which the syntax check reports.
-            Some(Cutoff::InStatement) if self.expects_marker => None,
+            Some(Cutoff::InStatement) if self.expects_marker && self.program != SqlProgram::Unknown => None,
             Some(cutoff) => Some(format!("it ends {}", cutoff.as_str())),
             None if self.expects_marker => None,
             // This is an SQLite dump that ends before `BEGIN TRANSACTION`. For any other program, `is_end_uncertain`
@@ -441,10 +470,13 @@ impl DumpContents {
         }
     }
 
-    /// Reports a dump that is complete but wholly or partly useless, for example because it has no rows. Dumps by
-    /// unknown programs are skipped, because too little is known about their content.
+    /// Reports a dump that is complete but wholly or partly useless, for example because it has no rows.
     pub(super) fn report_usefulness(&self, result: &mut ProbeResult) {
         let has_only_roles = self.program == SqlProgram::PgDumpAll && !self.has_database;
+        let ends_cleanly = result.faults().iter().all(|fault| fault.code == &code::SQL_NO_END);
+        if ends_cleanly && result.sql.is_some_and(|sql| !sql.has_known_header && sql.rows == 0) {
+            result.add_fault(&code::DUMP_NO_ROWS, None, "the SQL contains no rows");
+        }
         if self.program == SqlProgram::Unknown || has_only_roles {
             return;
         }
@@ -464,6 +496,7 @@ impl DumpContents {
             self.restored.report(result);
         }
         self.characters.report(result);
+        self.generated.report(result);
     }
 
     /// Adds the remaining faults and the facts. `has_messages` says that messages before the dump have been reported,
@@ -500,48 +533,6 @@ impl DumpContents {
             result.add_fact("rows", rows.to_string());
         }
     }
-}
-
-/// Detects a MySQL dump whose character set is smaller than that of its tables. MySQL then writes `?` in place of
-/// every character that does not fit.
-#[derive(Default)]
-struct CharsetCheck {
-    has_small_charset: bool,
-    has_utf8mb4_table: bool,
-    has_question_mark: bool,
-}
-
-impl CharsetCheck {
-    fn add_line(&mut self, line: &[u8]) {
-        /// These character sets can represent all characters of utf8mb4.
-        const LARGE: [&[u8]; 3] = [b"utf8mb4", b"binary", b"gb18030"];
-        if let Some(rest) = text_after(line, b"SET NAMES ") {
-            let set = rest.trim_ascii_start();
-            let set = set.strip_prefix(b"'").unwrap_or(set);
-            self.has_small_charset |= !LARGE.iter().any(|large| set.starts_with(large));
-        }
-        // The options of a table follow the closing bracket of its `CREATE TABLE`.
-        self.has_utf8mb4_table |= line.starts_with(b")") && memmem::find(line, b"CHARSET=utf8mb4").is_some();
-    }
-
-    fn find_question_mark(&mut self, bytes: &[u8]) {
-        if !self.has_question_mark && self.has_small_charset && self.has_utf8mb4_table {
-            self.has_question_mark = memchr::memchr(b'?', bytes).is_some();
-        }
-    }
-
-    fn report(&self, result: &mut ProbeResult) {
-        if self.has_question_mark {
-            let message = "the dump has tables in utf8mb4, but `SET NAMES` selects a smaller character set";
-            result.add_fault(&code::DUMP_CHARACTERS, None, message);
-        }
-    }
-}
-
-/// Returns the text after the first occurrence of `marker`.
-fn text_after<'a>(text: &'a [u8], marker: &[u8]) -> Option<&'a [u8]> {
-    let start = memmem::find(text, marker)?.saturating_add(marker.len());
-    text.get(start..)
 }
 
 /// Describes the table of a `COPY` or `INSERT` for a message. Quoted text has been removed from `statement`, so a table

@@ -53,3 +53,9 @@ impl LineReader {
         self.partial_bytes = self.partial_bytes.saturating_add(to_u64(text.len()));
     }
 }
+
+/// Returns the text after the first occurrence of `marker`.
+pub(super) fn text_after<'a>(text: &'a [u8], marker: &[u8]) -> Option<&'a [u8]> {
+    let start = memchr::memmem::find(text, marker)?.saturating_add(marker.len());
+    text.get(start..)
+}

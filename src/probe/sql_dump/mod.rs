@@ -6,10 +6,13 @@
 //!                             └─ MySQL, MariaDB ─┬───► LineReader ──────┼─► DumpContents ──► faults, facts
 //!                                                └───► StatementReader ─┘
 //! ```
+//! SQL of any other writer goes to the `LineReader` and the [`ScriptReader`].
+//!
 //! SQL has no checksum, so changed bytes are found only where they break this structure.
 //!
 //! A dump can also contain *messages*: errors or warnings that got into it because stderr was redirected to the file.
 
+mod charset;
 mod comments;
 mod contents;
 mod copy;
@@ -18,10 +21,12 @@ mod definitions;
 mod dialect;
 mod dollar_quotes;
 mod end_marker;
+mod generated;
 mod lines;
 mod message_finder;
 mod outline;
 mod plain_rows;
+mod script;
 mod shell_commands;
 mod statements;
 mod stream_finder;
@@ -36,11 +41,12 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, to_u64};
 
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
-use crate::result::{ContentFault, ProbeResult};
+use crate::result::{ContentFault, ProbeResult, SqlTraits};
 use crate::settings::{has_word, parse_setting};
 use contents::DumpContents;
 use cutoff::Cutoff;
 use lines::LineReader;
+use script::ScriptReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
 
@@ -53,7 +59,8 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "sql-dump",
     about: "checks an SQL dump written by pg_dump, pg_dumpall, mysqldump, mariadb-dump, mysqlpump, phpMyAdmin or \
             sqlite3. Each of these programs finishes a complete dump with a fixed text, the *end marker*. The dump \
-            must end with that marker. All rows of a table must have the same number of columns. SQL dumps have no \
+            must end with that marker. All rows of a table must have the same number of columns. SQL of any other \
+            writer must not end inside a statement. SQL dumps have no \
             checksum, so the probe cannot detect changed values",
     settings: &[
         (
@@ -96,6 +103,9 @@ fn required_database(settings: &ProbeSettings) -> Result<Option<String>, String>
 /// This many bytes at the end of the dump are searched for a final error message.
 const TAIL_BYTES: usize = 512;
 
+/// A larger file with the header of a dump is not taken for a script of an application.
+const MAX_SCRIPT_BYTES: u64 = 1 << 20;
+
 /// Bytes of a message that are quoted.
 const MAX_QUOTED_BYTES: usize = 100;
 
@@ -113,6 +123,8 @@ pub(crate) struct SqlDumpProbe {
     head: Vec<u8>,
     dump: Option<Dump>,
     is_unrecognised: bool,
+    /// Whether the file may be a script of an application although it begins like a dump.
+    may_be_script: bool,
 }
 
 /// A dump whose program is known.
@@ -125,6 +137,7 @@ struct Dump {
     /// dumps are not checked, because they contain binary values unencoded.
     utf8: Option<Utf8Check>,
     shell_commands: ShellCommands,
+    script: Option<ScriptReader>,
 }
 
 /// A PostgreSQL dump declares UTF-8 with this setting.
@@ -153,6 +166,11 @@ impl SqlDumpProbe {
     /// Creates a probe for one file of a dump that consists of several files.
     pub(crate) fn for_part() -> Self {
         Self { is_one_of_several_files: true, ..Self::default() }
+    }
+
+    /// Creates a probe for a member that no rule describes. Its result has [`SqlTraits`] unless it is a large dump.
+    pub(crate) fn for_member() -> Self {
+        Self { may_be_script: true, ..Self::default() }
     }
 
     /// Recognises the program by the bytes in `head`, creates `self.dump` and passes these bytes to it. Returns false
@@ -189,7 +207,9 @@ impl SqlDumpProbe {
         let is_utf8 = start.program == SqlProgram::PgDump && memchr::memmem::find(&head, UTF8_SETTING).is_some();
         let utf8 = is_utf8.then(|| Utf8Check::starting_at(to_u64(offset)));
         let contents = DumpContents::new(start.program);
-        let mut dump = Dump { reader, contents, messages, utf8, shell_commands: ShellCommands::default() };
+        let is_unknown = start.program == SqlProgram::Unknown && !self.is_one_of_several_files;
+        let script = (is_unknown || self.may_be_script).then(ScriptReader::new);
+        let mut dump = Dump { script, reader, contents, messages, utf8, shell_commands: ShellCommands::default() };
         if start.program == SqlProgram::PgDumpAll {
             dump.contents.missing_database = self.required_database.take();
         }
@@ -200,8 +220,17 @@ impl SqlDumpProbe {
 }
 
 impl Dump {
+    fn drop_script_if_large(&mut self, bytes: u64) {
+        if bytes > MAX_SCRIPT_BYTES && self.contents.program() != SqlProgram::Unknown {
+            self.script = None;
+        }
+    }
+
     fn update(&mut self, bytes: &[u8]) {
-        let Self { reader, contents, messages, utf8, shell_commands } = self;
+        let Self { reader, contents, messages, utf8, shell_commands, script } = self;
+        if let Some(script) = script {
+            script.update(bytes);
+        }
         if let Some(utf8) = utf8 {
             utf8.update(bytes);
         }
@@ -248,13 +277,13 @@ impl Dump {
                 cutoff
             }
             DumpReader::Lines(reader, statements) => {
-                if let Some(statements) = statements {
-                    statements.finish(&mut |part, offset| contents.add_mysql_part(&part, offset));
-                }
+                let cutoff = statements
+                    .as_mut()
+                    .and_then(|reader| reader.finish(&mut |part, offset| contents.add_mysql_part(&part, offset)));
                 if let Some((line, offset)) = reader.finish() {
                     contents.add_line(line, offset);
                 }
-                contents.mysql_cutoff(tail)
+                contents.mysql_cutoff(tail, cutoff.filter(|cutoff| *cutoff == Cutoff::InQuotes))
             }
         }
     }
@@ -286,6 +315,7 @@ impl Probe for SqlDumpProbe {
         self.tail.drain(..self.tail.len().saturating_sub(TAIL_BYTES));
 
         if let Some(dump) = &mut self.dump {
+            dump.drop_script_if_large(self.bytes);
             return dump.update(bytes);
         }
         if self.is_unrecognised {
@@ -298,6 +328,7 @@ impl Probe for SqlDumpProbe {
             && self.start()
             && let Some(dump) = &mut self.dump
         {
+            dump.drop_script_if_large(self.bytes);
             dump.update(rest);
         }
     }
@@ -335,8 +366,15 @@ impl Probe for SqlDumpProbe {
             result.add_fault(&code::SQL_NOT_TEXT, offset, message);
         }
 
-        let cutoff = dump.finish_reading(&self.tail, &mut result);
+        let mut cutoff = dump.finish_reading(&self.tail, &mut result);
         result.tables = Some(Box::new(std::mem::take(&mut dump.contents.meter).finish(self.bytes)));
+        let has_known_header = dump.contents.program() != SqlProgram::Unknown;
+        let script = dump.script.take().and_then(|script| script.finish(&self.tail));
+        result.sql = script.as_ref().map(|script| SqlTraits { has_known_header, ..script.traits });
+        if !has_known_header {
+            cutoff = script.as_ref().and_then(|script| script.cutoff);
+            result.tables = script.map(|script| Box::new(script.tables)).or(result.tables);
+        }
         let contents = &dump.contents;
         // NUL bytes and messages inside a dump break its structure, so the errors that follow from them are omitted.
         let is_explained =

@@ -30,8 +30,8 @@
 //!   like any duplicate path. If all extractors would do so, an error is added, because the restored `data/a` then
 //!   always has the content of `link/a`.
 //! - **Two types at one path**: error for a file and a directory, because no reader extracts both; warning for a link.
-//! - **Collisions**, such as `README` and `readme`: warning. Both paths existed where the backup was made, but macOS
-//!   and Windows treat them as one. A file is then lost, or a member is written through a link (CVE-2026-23950).
+//! - **Collisions**, such as `README` and `readme`: info. Both paths existed where the backup was made, but macOS
+//!   and Windows treat them as one. It is a warning if a member is then written through a link (CVE-2026-23950).
 //! - **Devices, set-user-ID and world-writable files, control characters, future times**: warning, because product
 //!   backups do not have them. FIFOs, whiteouts, leading dashes, names reserved on Windows and times before 1970 are
 //!   common: info.
@@ -85,6 +85,8 @@ pub struct ExtractionCheck {
     links_outside: MemberTally,
     endless_links: MemberTally,
     collisions: MemberTally,
+    /// Whether a directory may collide with a symbolic link, through which its members would then be written.
+    has_link_collision: bool,
 }
 
 impl ExtractionCheck {
@@ -106,6 +108,7 @@ impl ExtractionCheck {
             links_outside: MemberTally::default(),
             endless_links: MemberTally::default(),
             collisions: MemberTally::default(),
+            has_link_collision: false,
         }
     }
 
@@ -222,7 +225,9 @@ impl ExtractionCheck {
                 "paths collide with others on macOS or Windows",
             ),
         ] {
-            if let Some(finding) = tally.into_finding(code, Severity::Warning, singular, plural) {
+            let is_note = code == &code::ENTRY_COLLISION && !self.has_link_collision;
+            let severity = if is_note { Severity::Info } else { Severity::Warning };
+            if let Some(finding) = tally.into_finding(code, severity, singular, plural) {
                 findings.add_finding(topic, finding);
             }
         }
@@ -350,6 +355,9 @@ impl ExtractionCheck {
     /// Checks whether macOS or Windows would treat a new path as equal to an earlier one.
     fn check_collision(&mut self, entry: &Entry<'_>, path: &[u8]) {
         if let Some(collision) = self.paths.find_collision(path) {
+            let kind = |path: &[u8]| self.paths.kind(self.paths.hash(path));
+            let is_with_link = !matches!(&collision, Collision::With(other) if kind(other) != Some(PathKind::Symlink));
+            self.has_link_collision |= is_with_link && kind(path).is_some_and(PathKind::is_directory);
             self.collisions.add(entry, || match collision {
                 Collision::With(other) => format!("{} with {}", escaped_short(path), escaped_short(&other)),
                 Collision::WithUnnamed => format!("{} with an earlier one", escaped_short(path)),

@@ -20,7 +20,7 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         SingleFile::PostgresDump => DatabaseKind::PostgresCustom,
         SingleFile::Sqlite => DatabaseKind::Sqlite,
         SingleFile::EtcdSnapshot if fact("writer")? == "etcd" => DatabaseKind::EtcdSnapshot,
-        SingleFile::EtcdSnapshot | SingleFile::RedisSnapshot => return None,
+        SingleFile::EtcdSnapshot | SingleFile::RedisSnapshot | SingleFile::Export => return None,
     };
     Some(Database {
         member: String::new(),

@@ -6,7 +6,9 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, classify};
+use veritar_archive::{
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment,
+};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::{Format, TrustPolicy};
@@ -136,7 +138,7 @@ impl InnerArchive {
             let is_gzip = reader.formats() == [Format::Gzip];
             let head = reader.peek(HEAD_BYTES)?;
             let kind = classify(name, head, ContentOrigin::Member);
-            if !is_gzip || is_container(kind) || kind == ContentKind::Zeros {
+            if !is_gzip || is_container(kind) || matches!(kind, ContentKind::Zeros | ContentKind::Script) {
                 return Ok(false);
             }
             let result = with_layers(no_backup::result(kind, name, head), reader.close()?);
@@ -160,6 +162,9 @@ impl InnerArchive {
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, ContentOrigin::Member);
+        let is_checked_script =
+            kind == ContentKind::Script && treatment(kind, name.promise(), ContentOrigin::Member) == Treatment::Check;
+        let kind = if is_checked_script { ContentKind::File(SingleFile::SqlDump) } else { kind };
         if is_container(kind) {
             reader.set_content_kind(name, kind);
             return self.verify_container(reader, kind, secrets);
@@ -229,6 +234,7 @@ impl InnerArchive {
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();
+        let sql = read.verified.as_ref().and_then(|verified| verified.purposes.only_file);
         let Verification { outcome, contents, facts } = read.conclude(options);
         let database = match is_single_file {
             true => only_file.map(|database| Database { is_packed: true, ..database }),
@@ -240,7 +246,8 @@ impl InnerArchive {
         let not_checked = contents.counts.map_or(0, |counts| counts.not_checked);
         let counts = ContentCounts { checked: 1, not_checked };
         let facts = Some(Box::new(facts));
-        let mut result = MemberResult { has_data, is_encrypted, counts, database, facts, ..MemberResult::default() };
+        let mut result =
+            MemberResult { has_data, is_encrypted, counts, database, facts, sql, ..MemberResult::default() };
 
         // Each finding is dropped, or becomes a fault of the member: either damage, or a sign that files are missing.
         let mut damage = Vec::new();
@@ -261,8 +268,8 @@ impl InnerArchive {
             if finding.code == &code::RULES_NONE {
                 continue;
             }
-            let runs_commands = finding.code == &code::SQL_RUNS_COMMANDS;
-            if finding.code.area() == "content" || runs_commands || suggests_data_loss(finding.code) {
+            let affects_restore = [&code::SQL_RUNS_COMMANDS, &code::DUMP_GENERATED].contains(&finding.code);
+            if finding.code.area() == "content" || affects_restore || suggests_data_loss(finding.code) {
                 damage.push(to_fault(finding));
                 continue;
             }
@@ -288,7 +295,14 @@ impl InnerArchive {
         result.set_faults(damage);
         let content = result.content.get_or_insert_default();
         content.incomplete = incomplete;
-        content.file = if let ContentKind::File(file) = kind { Some(file) } else { None };
+        let is_unknown_sql = sql.is_some_and(|sql| !sql.has_known_header);
+        content.file = if let ContentKind::File(file) = kind
+            && !is_unknown_sql
+        {
+            Some(file)
+        } else {
+            None
+        };
         Ok(result)
     }
 }

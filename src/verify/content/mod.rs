@@ -15,6 +15,7 @@ mod deferred;
 mod feed;
 mod inner_archive;
 mod no_backup;
+mod purpose;
 mod secrets;
 
 use std::io;
@@ -26,7 +27,8 @@ use veritar_history::Facts;
 use veritar_history::document::Database;
 use veritar_io::{MemorySource, zeros};
 use veritar_probe::{
-    CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings, damage_probe, database_log_probe,
+    CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings, SqlTraits, damage_probe,
+    database_log_probe,
 };
 
 use crate::split::is_part_member;
@@ -39,6 +41,7 @@ use secrets::MemberSecrets;
 pub use counts::ContentCounts;
 pub(crate) use databases::DatabaseList;
 pub(crate) use deferred::{DeferredChecks, SmallGzip};
+pub(crate) use purpose::MemberPurposes;
 
 /// The result for one member.
 #[derive(Default)]
@@ -57,6 +60,10 @@ pub(crate) struct MemberResult {
     pub(crate) database: Option<Database>,
     /// The facts about a member that was verified like an archive.
     pub(crate) facts: Option<Box<Facts>>,
+    /// What the statements say, if the member is SQL inside any layers.
+    pub(crate) sql: Option<SqlTraits>,
+    /// Whether the member is a pointer of Git LFS.
+    pub(crate) is_pointer: bool,
 }
 
 impl MemberResult {
@@ -95,7 +102,8 @@ enum CheckState {
     Idle,
     /// The member is classified once this many bytes have arrived.
     AwaitingHead(usize),
-    /// The member is a database, a dump, or the log of a database. The second field is its kind, or `None` for a log.
+    /// The member is a database, a dump, or the log of a database. The second field is its kind, or `None` for a log
+    /// and for SQL of an unknown writer.
     Probing(Box<dyn Probe>, Option<SingleFile>),
     /// The member is compressed, encrypted or an archive.
     Opening(Box<Feed>),
@@ -225,6 +233,7 @@ impl<'s> ContentCheck<'s> {
                 let content = CheckedContent { file, result: Arc::new(probe.finish()), incomplete: Vec::new() };
                 Some(MemberResult {
                     database: file.and_then(|file| databases::from_probe(file, &content.result)),
+                    sql: content.result.sql,
                     content: Some(content),
                     counts: ContentCounts::CHECKED,
                     ..MemberResult::with_data()
@@ -268,6 +277,9 @@ impl<'s> ContentCheck<'s> {
                 CheckState::Decided(no_backup::split_part())
             }
             (ContentKind::File(file), Treatment::Check) => CheckState::Probing(damage_probe(file, &input), Some(file)),
+            (ContentKind::Script, Treatment::Check) => {
+                CheckState::Probing(damage_probe(SingleFile::SqlDump, &input), None)
+            }
             (_, Treatment::Check) => self.open_inner(kind),
             _ => CheckState::Decided(no_backup::result(kind, name, head)),
         }

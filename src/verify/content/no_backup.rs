@@ -20,6 +20,7 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
     let diagnosis = || diagnose(head, &RawHeader::is_header).map(|cause| cause.message);
     let description = || match kind {
         ContentKind::Empty => "it is empty".to_owned(),
+        ContentKind::DisplacedDatabase => "it has text, such as a program's message, before the database".to_owned(),
         ContentKind::ErrorMessage | ContentKind::ShortText => {
             let first_line = head.trim_ascii().split(|byte| *byte == b'\n').next().unwrap_or_default();
             format!("it contains only the text \"{}\"", escaped_short(before_secret(first_line)))
@@ -28,6 +29,7 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
     };
     let mut result = by_treatment(treatment(kind, name.promise(), ContentOrigin::Member), description);
     result.has_data &= kind != ContentKind::Empty;
+    result.is_pointer = head.starts_with(b"version https://git-lfs.");
     result
 }
 

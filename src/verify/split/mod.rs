@@ -62,6 +62,14 @@ impl Part {
     }
 }
 
+/// Whether `name` contains a date such as `2026-12-01`.
+fn has_date(name: &str) -> bool {
+    let is_date = |text: &[u8]| {
+        matches!(text, [b'2', b'0', _, _, b'-' | b'_', b'0' | b'1', _, b'-' | b'_', b'0'..=b'3', b'0'..=b'9'])
+    };
+    name.as_bytes().windows(10).any(is_date)
+}
+
 /// An archive that consists of parts.
 #[derive(Debug)]
 pub(crate) struct SplitArchive {
@@ -100,6 +108,10 @@ impl SplitArchive {
 
     /// Returns the archive whose first remaining part is at `path`, and has the name `counter`.
     fn starting_at(path: &ArchivePath, counter: &PartName) -> Option<Self> {
+        if has_date(path.file_name()?) && !has_date(&counter.joined_name()) {
+            // The counter is the day of the month.
+            return None;
+        }
         let mut parts = files_from(path, counter)?;
         // Reading an object costs a request, which is not spent on files that look like complete archives.
         let is_object = path.file().is_none();

@@ -102,6 +102,7 @@ impl Verifier<'_> {
     fn add_deferred_batch(&mut self) {
         let batch = self.deferred.take_oldest();
         self.has_data |= batch.ordinary > 0;
+        self.purposes.has_sound_data |= batch.ordinary > 0;
         self.counts += ContentCounts { checked: batch.ordinary, not_checked: 0 };
         for (member, MemberPlace { offset, file, claims }) in batch.others {
             let current = std::mem::replace(&mut self.facts.census.current, file);
@@ -117,8 +118,17 @@ impl Verifier<'_> {
         self.has_data |= result.has_data;
         self.has_encrypted_members |= result.is_encrypted;
         self.counts += result.counts;
-        self.facts.add_checked(path, &result);
-        if let Some(database) = result.database {
+        if self.is_single_file {
+            self.purposes.only_file = result.sql;
+        }
+        let is_script =
+            !self.is_single_file && self.purposes.add(path, offset, self.facts.census.current.modified, &result);
+        if !is_script {
+            self.facts.add_checked(path, &result);
+        }
+        // Stored receipts list every intact script with rows, which would look lost if it were left out now.
+        let is_intact = result.content.as_ref().is_some_and(|content| content.result.faults().is_empty());
+        if let Some(database) = result.database.filter(|database| !is_script || (is_intact && !database.is_empty)) {
             self.databases.add(path, database);
         }
         if let Some(content) = result.content {

@@ -23,7 +23,7 @@ use veritar_rule::{ProbeRequest, RuleEvaluator};
 
 use crate::backup_manifest::BackupManifest;
 use crate::compare::members::PathFilter;
-use crate::content::{ContentCheck, ContentCounts, DatabaseList, DeferredChecks};
+use crate::content::{ContentCheck, ContentCounts, DatabaseList, DeferredChecks, MemberPurposes};
 use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms, HashedContent, MemberHasher};
 use crate::error::Error;
 use crate::facts::FactCollector;
@@ -50,6 +50,7 @@ pub(crate) struct Verified {
     pub(crate) counts: ContentCounts,
     pub(crate) databases: DatabaseList,
     pub(crate) facts: FactCollector,
+    pub(crate) purposes: MemberPurposes,
     /// Whether any file has content that is worth restoring.
     pub(crate) has_data: bool,
     pub(crate) has_encrypted_members: bool,
@@ -90,6 +91,7 @@ pub(crate) struct Verifier<'s> {
     counts: ContentCounts,
     databases: DatabaseList,
     facts: FactCollector,
+    purposes: MemberPurposes,
     has_data: bool,
     has_encrypted_members: bool,
     current: CurrentMember,
@@ -187,6 +189,7 @@ impl<'s> Verifier<'s> {
             counts: ContentCounts::default(),
             databases: DatabaseList::default(),
             facts: FactCollector::new(is_single_file),
+            purposes: MemberPurposes::default(),
             has_data: false,
             has_encrypted_members: false,
             checked_path: Vec::new(),
@@ -251,6 +254,7 @@ impl<'s> Verifier<'s> {
             counts: self.counts,
             databases: self.databases,
             facts: self.facts,
+            purposes: self.purposes,
             has_data: self.has_data,
             has_encrypted_members: self.has_encrypted_members,
         })

@@ -6,14 +6,14 @@ use std::process::Command;
 use veritar_core::Limits;
 use veritar_core::code::Severity;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_testkit::products::databases::{SQL_DUMP, mysql_dump};
+use veritar_testkit::{encrypt, gzip};
 use veritar_verify::{Archive, Verdict};
 
 use super::postgres::Server;
 use super::{codes, fact, run_probe};
 use crate::support::launch::veritar;
 use crate::support::{pieces, program, verify_source, whole};
-use veritar_testkit::products::databases::{SQL_DUMP, mysql_dump};
-use veritar_testkit::{encrypt, gzip};
 
 fn run(content: &[u8]) -> ProbeResult {
     run_probe("sql-dump", "x.sql", content, &ProbeSettings::new(), None)
@@ -257,9 +257,9 @@ fn exports_by_phpmyadmin_end_with_a_setting() {
     assert_only_whole("phpMyAdmin", PHP_MY_ADMIN.as_bytes(), "@OLD_COLLATION_CONNECTION");
     // HeidiSQL has the same end.
     let other = PHP_MY_ADMIN.replace("phpMyAdmin SQL Dump", "Host: localhost");
-    assert_eq!(run(other.as_bytes()).faults(), []);
+    assert_eq!(codes(&run(other.as_bytes())), ["dump/no-rows"]);
     let half = other.split_once("COMMIT;").unwrap().0;
-    assert_eq!(codes(&run(half.as_bytes())), ["sql/no-end-marker"]);
+    assert_eq!(codes(&run(half.as_bytes())), ["sql/no-end-marker", "dump/no-rows"]);
     let result = run(PHP_MY_ADMIN.as_bytes());
     assert_eq!((fact(&result, "server-version"), fact(&result, "database")), (vec!["10.4.11-MariaDB"], vec!["shop"]));
 }
@@ -285,7 +285,7 @@ fn dumps_without_end_marker_are_inconclusive() {
     let unsaved: Vec<&str> = PHP_MY_ADMIN.lines().filter(|line| !line.contains("@OLD_")).collect();
     assert_eq!(codes(&run((unsaved.join("\n") + "\n").as_bytes())), ["sql/no-end-marker"]);
     // Programs and people may end their SQL in any way.
-    assert_eq!(codes(&run(b"-- goods\ncreate table goods (number int)\nGO\n")), ["sql/no-end-marker"]);
+    assert_eq!(codes(&run(b"-- goods\ncreate table goods (number int)\nGO\n")), ["sql/no-end-marker", "dump/no-rows"]);
     assert_eq!(codes(&run("x".repeat(20_000).as_bytes())), ["sql/unknown-dump"]);
     let compact = "/*!40101 SET character_set_client = utf8 */;\nCREATE TABLE `x` (\n  `y` int\n);\n";
     assert_eq!(verify_source("compact", whole(compact.as_bytes()), 1).verdict, Verdict::Inconclusive);

@@ -16,9 +16,9 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use veritar_core::code::Severity;
 use veritar_core::{Depth, Entry, EntryKind, Finding, Limits, Timestamp};
 use veritar_rule::{ExtractionCheck, FindingGroup};
+use veritar_testkit::extraction::{Spec, long_chain, pack};
 
 use crate::support::{by_tier, program};
-use veritar_testkit::extraction::{Spec, long_chain, pack};
 
 fn entry<'a>((kind, path, link): Spec<'a>) -> Entry<'a> {
     let (kind, mode) = match kind {
@@ -61,7 +61,7 @@ const THROUGH_LINK: (&str, Severity) = ("entry/through-link", W);
 const LOST: (&str, Severity) = ("entry/through-link", E);
 const DUPLICATE: (&str, Severity) = ("entry/duplicate", W);
 const HARD_LINK: (&str, Severity) = ("entry/hardlink-target", E);
-const COLLISION: (&str, Severity) = ("entry/collision", W);
+const COLLISION: (&str, Severity) = ("entry/collision", I);
 const UNSAFE_PATH: (&str, Severity) = ("entry/unsafe-path", E);
 
 type Case<'a> = (&'a [Spec<'a>], &'a [(&'static str, Severity)]);
@@ -153,6 +153,7 @@ const CASES: &[Case<'static>] = &[
     (&[('f', "a/b", ""), ('h', "a/b", "a/b")], &[]),
     (&[('f', "a", ""), ('f', "./a", "")], &[DUPLICATE]),
     // Collisions.
+    (&[('d', "x", ""), ('l', "A", "x"), ('f', "a/b", "")], &[("entry/collision", W)]),
     (&[('f', "A", ""), ('f', "a", "")], &[COLLISION]),
     (&[('f', "a", ""), ('f', "A", "")], &[COLLISION]),
     (&[('f', "Ab", ""), ('f', "aB", "")], &[COLLISION]),

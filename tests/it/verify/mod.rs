@@ -1,6 +1,7 @@
 //! Verdicts on intact, damaged and hostile archives, and the repair of damaged ones.
 
 mod budget;
+mod healthy;
 mod shortcuts;
 mod content;
 mod corpus;

@@ -36,6 +36,14 @@ fn fills_record(archive_bytes: u64, zeros: u64) -> bool {
     posix_sizes.any(fits) || tape_sizes.any(fits)
 }
 
+/// Whether `zeros` can be the padding of `tar -b 300`, or of another round number. The size of an ordinary tar with a
+/// zeroed end fits such a record too often to pass without a warning.
+fn fills_round_record(archive_bytes: u64, zeros: u64) -> bool {
+    let sizes =
+        [200_u64, 250, 300, 400, 500, 600, 800, 1000, 2000].map(|blocks| blocks.saturating_mul(to_u64(BLOCK_BYTES)));
+    sizes.iter().any(|size| zeros <= *size && archive_bytes.is_multiple_of(*size))
+}
+
 /// Returns the index of the first byte in `block` that is not zero.
 fn first_non_zero(block: &[u8]) -> Option<usize> {
     // Most blocks consist of zeros, and comparing a whole block is faster than searching it.
@@ -144,9 +152,10 @@ impl Parser {
 
         let zeros = self.offset.saturating_sub(since);
         if trailing_data.is_none() && self.byte_counts.members > 0 {
-            if !fills_record(self.offset, zeros) {
+            let is_padding = fills_record(self.offset, zeros);
+            if !is_padding && !fills_round_record(self.offset, zeros) {
                 self.report(since, AnomalyKind::ZerosAtEnd { bytes: zeros });
-            } else if zeros > MAX_RECORD_BYTES {
+            } else if !is_padding || zeros > MAX_RECORD_BYTES {
                 self.report(since, AnomalyKind::LongPadding { bytes: zeros });
             }
         }

@@ -11,7 +11,7 @@ use veritar_core::{to_u64, to_usize};
 use veritar_envelope::{InflatedZipMember, ZipInflater, ZipMethod};
 
 use crate::walk::workers::WorkerPool;
-use crate::zip::{CentralEntry, Directory, Record};
+use crate::zip::{CentralEntry, Directory, EntryPlace, Record};
 
 /// A larger member is inflated by the walk, which needs no memory for its content.
 const MAX_MEMBER_BYTES: u64 = 16 << 20;
@@ -38,7 +38,7 @@ struct Batch {
 pub(super) struct InflateAhead<'a> {
     workers: WorkerPool,
     /// The entries that have not been considered yet.
-    entries: &'a [CentralEntry],
+    entries: &'a [EntryPlace],
     /// The end of the last data that was given to a job. Entries before it overlap, and are left out.
     queued_end: u64,
     queued_bytes: u64,
@@ -84,7 +84,8 @@ impl<'a> InflateAhead<'a> {
         {
             self.entries = later;
             if entry.offset >= self.queued_end
-                && let Some((offset, data)) = deflated_data(entry, position, rest)
+                && let Some(entry) = entry.read(rest)
+                && let Some((offset, data)) = deflated_data(&entry, position, rest)
             {
                 self.queued_end = offset + to_u64(data.len());
                 bytes += entry.sums.bytes + to_u64(data.len()) + MEMBER_OVERHEAD_BYTES;

@@ -7,7 +7,7 @@ use veritar_io::{CHUNK_BYTES, leading_zeros};
 
 use super::{Halt, Part, ZipWalk};
 use crate::tar::EndMarker;
-use crate::zip::{CentralEntry, End, MAX_END_BYTES, Record, compare};
+use crate::zip::{CentralEntry, End, MAX_END_BYTES, Record};
 
 /// The zip64 end record, which has wider fields than the ordinary one.
 struct Zip64End {
@@ -19,11 +19,13 @@ struct Zip64End {
 impl ZipWalk<'_> {
     pub(super) fn read_directory_and_end(&mut self) -> Result<(), Halt> {
         let start = self.layer.position();
-        let mut entries = Vec::new();
+        let (mut entries, mut links) = (0, 0);
         while self.next_record()? == Some(Record::CentralEntry) {
             let entry = self.read_record(Record::CentralEntry, CentralEntry::parse)?;
-            self.hold(entry.common.held_bytes())?;
-            entries.push(entry);
+            entries += 1;
+            links += u64::from(entry.kind() == EntryKind::Symlink);
+            let bytes = self.members.add_entry(entry);
+            self.hold(bytes)?;
         }
         self.account(Part::Directory);
         let directory = start..self.layer.position();
@@ -47,20 +49,16 @@ impl ZipWalk<'_> {
             return Ok(());
         }
 
-        match self.check_end(end, zip64.as_ref(), &directory, to_u64(entries.len())) {
-            Ok(prefix_bytes) => {
-                entries.iter_mut().for_each(|entry| entry.offset = entry.offset.saturating_add(prefix_bytes));
-            }
-            Err(message) => {
-                self.report(&code::ZIP_DAMAGED, end_offset, message);
-                self.is_complete = false;
-            }
-        }
-        compare(&self.members, &entries, self.options.depth, &mut |finding| {
+        let prefix_bytes = self.check_end(end, zip64.as_ref(), &directory, entries).unwrap_or_else(|message| {
+            self.report(&code::ZIP_DAMAGED, end_offset, message);
+            self.is_complete = false;
+            0
+        });
+        std::mem::take(&mut self.members).compare(prefix_bytes, self.options.depth, &mut |finding| {
             self.is_complete = false;
             self.sink.finding(&finding);
         });
-        self.report_unavailable_metadata(&entries);
+        self.report_unavailable_metadata(entries, links);
         Ok(())
     }
 
@@ -141,7 +139,7 @@ impl ZipWalk<'_> {
             return Err(format!("the central directory has {bytes} bytes, but the end record says {stated}"));
         }
 
-        let first_offset = self.members.first().map_or(directory.start, |member| member.range.start);
+        let first_offset = self.members.first_offset().unwrap_or(directory.start);
         let prefix_bytes = directory.start.checked_sub(stated.directory_offset);
         let Some(prefix_bytes) = prefix_bytes.filter(|bytes| *bytes <= first_offset && stated.directory_disk == 0)
         else {
@@ -154,14 +152,13 @@ impl ZipWalk<'_> {
         Ok(prefix_bytes)
     }
 
-    fn report_unavailable_metadata(&mut self, entries: &[CentralEntry]) {
-        if self.directory.is_some() || entries.is_empty() || !self.is_complete {
+    fn report_unavailable_metadata(&mut self, entries: u64, links: u64) {
+        if self.directory.is_some() || entries == 0 || !self.is_complete {
             return;
         }
         let mut message = "the zip file was read as a stream, so modes and symbolic links were not known".to_owned();
-        let links = entries.iter().filter(|entry| entry.kind() == EntryKind::Symlink).count();
         if links > 0 {
-            message += &format!("; it has {}, which veritar read as files", counted(to_u64(links), "symbolic link"));
+            message += &format!("; it has {}, which veritar read as files", counted(links, "symbolic link"));
         }
         self.sink.finding(&Finding::new(&code::ZIP_NO_METADATA, Location::at(self.options.depth, 0), message));
     }

@@ -3,13 +3,14 @@
 use std::io;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Finding, Location, to_u64};
+use veritar_core::{Finding, Location, clipped_path, to_u64};
 use veritar_envelope::{DecodedZipMember, ZipFault, ZipMethod, skip_zip_member};
 
 use super::delivery::Delivery;
 use super::{Halt, Part, ZipWalk};
+use crate::tar::check_path_length;
 use crate::walk::sink::Segment;
-use crate::zip::{Descriptor, LocalHeader, Metadata, ReadMember, Record, Sums};
+use crate::zip::{Descriptor, LocalHeader, Metadata, Record, Sums};
 
 /// A finding about the current member, without its location.
 type Problem = (&'static Code, String);
@@ -27,12 +28,13 @@ impl ZipWalk<'_> {
     pub(super) fn read_member(&mut self) -> Result<(), Halt> {
         let offset = self.layer.position();
         let header = self.read_record(Record::LocalHeader, LocalHeader::parse)?;
-        self.hold(header.common.held_bytes())?;
         let header_segment = Segment { offset, bytes: self.layer.position() - offset, kind: "member header" };
         self.counts.header_bytes += header_segment.bytes;
         self.counts.members += 1;
 
-        let central = self.directory.and_then(|directory| directory.at(offset));
+        let rest = self.layer.peek(1)?;
+        let central = self.directory.and_then(|directory| directory.at(offset)?.read(rest));
+        let central = central.as_ref();
         // The sizes and the type are only taken from an entry that agrees with the local header.
         let is_contradicted = central.zip(header.sums).is_some_and(|(central, sums)| central.sums != sums);
         let central = central.filter(|_| !is_contradicted);
@@ -62,14 +64,18 @@ impl ZipWalk<'_> {
             let location = Location::at(self.options.depth, offset).of_entry(&metadata.path);
             self.sink.finding(&Finding::new(code, location, message));
         }
+        check_path_length(&metadata.path, self.options.limits, &mut |kind| {
+            let location = Location::at(self.options.depth, offset).of_entry(clipped_path(&metadata.path));
+            self.sink.finding(&Finding::new(kind.code(), location, kind.to_string()).with_severity(kind.severity()));
+        });
         self.is_complete &= is_intact;
         if self.sink.end(is_intact).is_break() {
             return Err(Halt::Stopped);
         }
 
         let (Some(sums), true) = (stated, data.is_at_end) else { return Err(Halt::Lost) };
-        self.members.push(ReadMember { range: offset..self.layer.position(), common: header.common, sums });
-        Ok(())
+        let bytes = self.members.add(offset..self.layer.position(), &header.common, sums);
+        self.hold(bytes)
     }
 
     fn read_data(

@@ -21,7 +21,7 @@ use veritar_io::{CHUNK_BYTES, Source};
 use super::sink::{Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
 use crate::tar::{ByteCounts, EndMarker};
-use crate::zip::{Directory, ReadMember, Record};
+use crate::zip::{Directory, ReadMembers, Record};
 use ahead::InflateAhead;
 
 /// Whether `source` is in memory or mapped, and ends like a zip archive. Its start may be damaged, or be other data.
@@ -51,7 +51,7 @@ pub fn walk_zip(
         directory: directory.as_ref(),
         ahead: directory.as_ref().and_then(|directory| InflateAhead::new(directory, threads)),
         decoder: ZipDecoder::new(options.limits),
-        members: Vec::new(),
+        members: ReadMembers::default(),
         held_bytes: 0,
         counts: ByteCounts::default(),
         end_marker: EndMarker::Missing,
@@ -110,7 +110,7 @@ struct ZipWalk<'a> {
     directory: Option<&'a Directory>,
     ahead: Option<InflateAhead<'a>>,
     decoder: ZipDecoder,
-    members: Vec<ReadMember>,
+    members: ReadMembers,
     /// The memory for the two lists that are compared at the end.
     held_bytes: u64,
     counts: ByteCounts,

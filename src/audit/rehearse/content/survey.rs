@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use veritar_archive::{
-    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, Sink, classify,
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, SingleFile, Sink, classify,
 };
 use veritar_core::{Entry, normalized, split_path, to_u64, to_usize};
 use veritar_io::Chunk;
@@ -92,6 +92,7 @@ impl<'a> Survey<'a> {
 
     fn classify(&self, path: &[u8]) -> Option<Candidate> {
         match classify(FileName::new(path), &self.head, ContentOrigin::Member) {
+            ContentKind::File(SingleFile::Export) => None,
             ContentKind::File(_) => Some(Candidate::Database),
             ContentKind::Layer
             | ContentKind::PossibleLayer
