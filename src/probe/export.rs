@@ -3,10 +3,10 @@
 //! Only the nesting is followed. That needs no memory for values of any size, and accepts the extensions that
 //! exporting programs write, such as `NaN` in JSON.
 
-use veritar_core::code;
+use veritar_core::code::{self, Severity};
 
 use crate::kind::Probe;
-use crate::result::ProbeResult;
+use crate::result::{ContentFault, ProbeResult};
 
 #[derive(Default)]
 pub(crate) struct ExportProbe {
@@ -48,6 +48,12 @@ impl Probe for ExportProbe {
             Some(Reader::Json(json)) if json.depth > 0 => "the JSON ends inside an object or array",
             Some(Reader::Xml(xml)) if !xml.is_complete() => "the XML ends before its last closing tag",
             Some(Reader::Csv(csv)) if !csv.is_complete() => "the CSV ends inside a record",
+            Some(Reader::Csv(csv)) if !b"\r\n\"".contains(&csv.previous) => {
+                let message = "the CSV has no final line break, so its last value may be incomplete".to_owned();
+                let severity = Some(Severity::Warning);
+                result.push_fault(ContentFault { code: &code::EXPORT_TRUNCATED, severity, message, offset: None });
+                return result;
+            }
             _ => return result,
         };
         result.add_fault(&code::EXPORT_TRUNCATED, None, problem);

@@ -6,7 +6,7 @@ use veritar_core::code::{self, OnError};
 use veritar_core::decode_text;
 use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
 
-use super::export::is_export;
+use super::export::detect_export;
 use super::name::{ExpectedContent, FileName};
 use super::sql_dump::has_export_header;
 use super::treatment::ContentOrigin;
@@ -73,6 +73,8 @@ pub enum ContentKind {
     RecodedDump,
     /// A database that has text before its signature.
     DisplacedDatabase,
+    /// A server's error or a web page in a member that is named like an export.
+    FailedExport,
     /// Content that is known not to be a backup, such as a long text, a picture or a public key.
     Ordinary,
     /// Binary data of an unknown format.
@@ -105,7 +107,7 @@ pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Conte
         .or_else(|| detect_archive(head, required_header))
         .or_else(|| detect_zip(name, head, origin, has_plain_name))
         .or_else(|| detect_sql(name, head, origin))
-        .or_else(|| is_export(name, head, origin).then_some(ContentKind::File(SingleFile::Export)))
+        .or_else(|| detect_export(name, head, origin))
         .unwrap_or_else(|| classify_unrecognised(name, head, origin, has_plain_name))
 }
 
@@ -202,6 +204,10 @@ fn detect_sql(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Option<
         origin == ContentOrigin::Named || matches!(name.promise(), Dump | Sql | WrappedDump | WrappedPossibleDump);
     if !is_called_dump && !may_start_sql_dump(head) {
         return None;
+    }
+    if origin == ContentOrigin::Member && head.starts_with(b"\xFF\xFE") {
+        let is_script = detect_sql_dump(&decode_text(head)).is_some_and(|start| start.program == SqlProgram::Unknown);
+        return is_script.then_some(ContentKind::Script);
     }
     match detect_sql_dump(head) {
         Some(_) if origin == ContentOrigin::Found && is_called_dump && has_export_header(head) => {

@@ -121,7 +121,8 @@ impl<'a> FileName<'a> {
 
     /// Whether the name is like `export.json` or `db-2026-12-01.xml`.
     pub(super) fn suggests_export(self) -> bool {
-        mentions_backup(self.name) || contains(self.name, "export") || is_dated(self.name)
+        let is_database = self.name.starts_with(b"db.") || self.name.starts_with(b"database.");
+        is_database || mentions_backup(self.name) || contains(self.name, "export") || is_dated(self.name)
     }
 
     /// Whether any suffix is `zip`, as in `site.zip.old` or `site.zip.aa`.

@@ -194,7 +194,34 @@ pub fn detect_sql_dump(head: &[u8]) -> Option<SqlStart<'_>> {
             break;
         }
     }
-    preamble.start_without_dump(text_offset)
+    preamble.start_without_dump(text_offset).or_else(|| start_after_warning(head))
+}
+
+/// Recognises SQL of an unknown writer after a few lines with a warning, such as PHP or kubectl write them.
+fn start_after_warning(head: &[u8]) -> Option<SqlStart<'_>> {
+    const MAX_LINES: usize = 8;
+    const WARNINGS: [&str; 6] =
+        ["warning", "notice", "deprecated", "php ", "defaulted container", "unable to use a tty"];
+
+    let is_warning = |line: &[u8]| {
+        let line = line.strip_prefix(b"<b>").unwrap_or(line).to_ascii_lowercase();
+        WARNINGS.iter().any(|warning| line.starts_with(warning.as_bytes()))
+    };
+    let mut message = None;
+    let mut offset = 0_usize;
+    for line in head.split_inclusive(|byte| *byte == b'\n').take(MAX_LINES) {
+        match line.trim_ascii() {
+            b"" | b"<br />" => {}
+            line if is_warning(line) => message = message.or(Some(line)),
+            _ if message.is_none() => return None,
+            _ => {
+                let program = detect_sql_dump(head.get(offset..)?)?.program;
+                return Some(SqlStart { program, message, offset: Some(offset) });
+            }
+        }
+        offset = offset.saturating_add(line.len());
+    }
+    None
 }
 
 /// Whether `text` has the first line of a dump by `sqlite3`, but not the `BEGIN TRANSACTION` that follows in a dump.

@@ -50,6 +50,8 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOri
         // Other SQL in UTF-16 may be intact, because the tools of SQL Server write it.
         (Kind::RecodedDump | Kind::DisplacedDatabase, _) => (Fail, Fail, Fail),
 
+        (Kind::FailedExport, _) => (Fail, Skip, Warn),
+
         (Kind::Script, Dump | WrappedDump) => (Check, Check, Check),
         (Kind::Script, Sql | WrappedPossibleDump | Database | Hint) => (Check, Skip, Check),
         (Kind::Script, _) => (Check, Skip, Skip),

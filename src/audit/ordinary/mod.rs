@@ -203,7 +203,7 @@ impl Series {
     /// Describes what a restore at `now` loses. Returns `None` if the series is ready, or if that cannot be said.
     fn loss(&self, now: Timestamp) -> Option<String> {
         let Some(restored) = self.restored().last() else {
-            if let Some(backup) = self.existing().filter(|backup| !backup.bad_members.is_empty()).last() {
+            if let Some(backup) = self.existing().rfind(|backup| !backup.bad_members.is_empty()) {
                 let members = match backup.bad_members.as_slice() {
                     [only] => only.clone(),
                     several => format!("{} members", several.len()),

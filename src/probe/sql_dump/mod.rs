@@ -33,6 +33,7 @@ mod stream_finder;
 mod syntax;
 mod table_meter;
 mod tokens;
+mod utf16;
 mod utf8;
 mod values;
 
@@ -125,6 +126,7 @@ pub(crate) struct SqlDumpProbe {
     is_unrecognised: bool,
     /// Whether the file may be a script of an application although it begins like a dump.
     may_be_script: bool,
+    narrowing: utf16::Narrowing,
 }
 
 /// A dump whose program is known.
@@ -307,6 +309,8 @@ impl Dump {
 
 impl Probe for SqlDumpProbe {
     fn update(&mut self, bytes: &[u8]) {
+        let text = if self.may_be_script { self.narrowing.apply(bytes) } else { bytes.into() };
+        let bytes = text.as_ref();
         if self.nul_offset.is_none() {
             self.nul_offset = memchr::memchr(0, bytes).map(|at| self.bytes.saturating_add(to_u64(at)));
         }
@@ -370,7 +374,8 @@ impl Probe for SqlDumpProbe {
         result.tables = Some(Box::new(std::mem::take(&mut dump.contents.meter).finish(self.bytes)));
         let has_known_header = dump.contents.program() != SqlProgram::Unknown;
         let script = dump.script.take().and_then(|script| script.finish(&self.tail));
-        result.sql = script.as_ref().map(|script| SqlTraits { has_known_header, ..script.traits });
+        let has_rows_last = matches!(dump.contents.program(), SqlProgram::PgDump | SqlProgram::PgDumpAll);
+        result.sql = script.as_ref().map(|script| SqlTraits { has_known_header, has_rows_last, ..script.traits });
         if !has_known_header {
             cutoff = script.as_ref().and_then(|script| script.cutoff);
             result.tables = script.map(|script| Box::new(script.tables)).or(result.tables);

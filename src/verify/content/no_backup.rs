@@ -21,6 +21,7 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
     let description = || match kind {
         ContentKind::Empty => "it is empty".to_owned(),
         ContentKind::DisplacedDatabase => "it has text, such as a program's message, before the database".to_owned(),
+        ContentKind::FailedExport => "it is a server's error or a web page".to_owned(),
         ContentKind::ErrorMessage | ContentKind::ShortText => {
             let first_line = head.trim_ascii().split(|byte| *byte == b'\n').next().unwrap_or_default();
             format!("it contains only the text \"{}\"", escaped_short(before_secret(first_line)))

@@ -57,6 +57,8 @@ const APPLICATION_WORDS: [&str; 26] = [
     "upgrade",
 ];
 
+const OCCASION_WORDS: [&str; 3] = ["after", "before", "pre"];
+
 const DOWNLOAD_SUFFIXES: [&str; 8] =
     [".part", ".partial", ".crdownload", ".download", ".filepart", ".incomplete", ".tmp", ".!qB"];
 
@@ -114,6 +116,8 @@ impl MemberPurposes {
             || (finding.code == &code::CONTENT_NO_BACKUP && finding.severity == Severity::Warning);
         let is_of_application = match suspect.sql {
             Some(sql) => finding.code.area() == "sql" && self.is_application_sql(&suspect.path, sql, is_old),
+            // A program may be writing to its log during the backup.
+            None if finding.code == &code::EXPORT_TRUNCATED && is_log(&suspect.path) => true,
             None => is_only_guess && application_words(&suspect.path) > 0,
         };
         if is_of_application {
@@ -125,12 +129,14 @@ impl MemberPurposes {
     }
 
     fn is_application_sql(&self, path: &[u8], sql: SqlTraits, is_old: bool) -> bool {
-        if sql.breaks_off && (sql.rows > 0 || sql.has_known_header) {
+        let is_only_header = sql.has_known_header && !sql.creates_tables && !sql.changes_data && sql.rows == 0;
+        if is_only_header || (sql.breaks_off && (sql.rows > 0 || sql.has_known_header)) {
             return false;
         }
         let has_siblings =
             self.scripts_by_directory.get(split_path(path).0).is_some_and(|count| *count >= MANY_SCRIPTS);
-        let lacks_data = if sql.has_known_header { sql.rows == 0 } else { !has_data_of_dump(sql) };
+        let lacks_data =
+            if sql.has_known_header { sql.rows == 0 && !sql.has_rows_last } else { !has_data_of_dump(sql) };
         let own_signs = application_words(path) + usize::from(lacks_data) + usize::from(sql.changes_data);
         let needed_signs =
             1 + usize::from(sql.has_known_header || sql.breaks_off) + usize::from(is_named_like_dump(path));
@@ -168,23 +174,35 @@ fn is_named_like_dump(path: &[u8]) -> bool {
     matches!(FileName::new(path).promise(), ExpectedContent::Dump | ExpectedContent::WrappedDump)
 }
 
+fn is_log(path: &[u8]) -> bool {
+    String::from_utf8_lossy(path).rsplit('/').take(TELLING_DIRECTORIES).any(|component| has_word(component, &["log"]))
+}
+
 /// Returns how many of the file's name and its directory have a word such as `migrations`. A directory of backups
-/// overrules them, because a dump can be named `before-upgrade.sql`.
+/// overrules them, and so does a name for an occasion, such as `before-upgrade.sql`.
 fn application_words(path: &[u8]) -> usize {
-    let path = String::from_utf8_lossy(path).to_ascii_lowercase();
-    let has_word = |component: &str, known: &[&str]| {
-        let mut words = component.split(|letter: char| !letter.is_ascii_alphabetic());
-        words.any(|word| known.contains(&word.strip_suffix('s').unwrap_or(word)))
-    };
+    let path = String::from_utf8_lossy(path);
+    let is_of_application =
+        |component: &str| has_word(component, &APPLICATION_WORDS) && !has_word(component, &OCCASION_WORDS);
     let mut components = path.rsplit('/');
-    let in_name = components.next().is_some_and(|name| has_word(name, &APPLICATION_WORDS));
+    let in_name = components.next().is_some_and(is_of_application);
     for directory in components.take(TELLING_DIRECTORIES) {
         if has_word(directory, &["backup", "dump"]) {
             return 0;
         }
-        if has_word(directory, &APPLICATION_WORDS) {
+        let is_host_name = directory
+            .rsplit_once('.')
+            .is_some_and(|(_, domain)| domain.len() > 1 && domain.bytes().all(|byte| byte.is_ascii_lowercase()));
+        if is_of_application(directory) && !is_host_name {
             return 1 + usize::from(in_name);
         }
     }
     in_name.into()
+}
+
+/// Whether `text` has one of the `known` words or its plural.
+fn has_word(text: &str, known: &[&str]) -> bool {
+    let text = text.to_ascii_lowercase();
+    let mut words = text.split(|letter: char| !letter.is_ascii_alphabetic());
+    words.any(|word| known.contains(&word.strip_suffix('s').unwrap_or(word)))
 }

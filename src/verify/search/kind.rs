@@ -3,7 +3,7 @@
 //! The *promise* of a file name is the content that the name suggests, such as an archive for `x.tar.gz`. A *layer* is
 //! one level of compression or encryption, and content inside a layer is called *wrapped*.
 
-use std::io;
+use std::io::{self, Read, Seek, SeekFrom};
 
 use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, Treatment, classify, treatment,
@@ -95,12 +95,31 @@ pub(crate) fn is_named_like_record(path: &ArchivePath) -> bool {
 pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
     let name = lossy_name(path);
     let name = FileName::new(name.as_bytes());
-    match classify(name, &path.read_up_to(HEAD_BYTES as u64)?, ContentOrigin::Found) {
+    let head = path.read_up_to(HEAD_BYTES as u64)?;
+    match classify(name, &head, ContentOrigin::Found) {
+        ContentKind::Script if name.promise() == ExpectedContent::Sql && ends_inside_rows(path, &head)? => {
+            Ok(FileKind::Backup)
+        }
         kind @ (ContentKind::Layer | ContentKind::PossibleLayer) => {
             kind_inside_layers(path, name.inside_layers(), kind)
         }
         kind => Ok(role(kind, name)),
     }
+}
+
+/// Whether local SQL that begins with `head` has rows, and ends as no complete script does.
+fn ends_inside_rows(path: &ArchivePath, head: &[u8]) -> io::Result<bool> {
+    const TAIL_BYTES: u64 = 256;
+
+    let has_rows = String::from_utf8_lossy(head).to_ascii_lowercase().contains("\ninsert ");
+    let Some(path) = path.file().filter(|_| has_rows) else { return Ok(false) };
+    let mut file = std::fs::File::open(path)?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+    let mut tail = Vec::new();
+    file.take(TAIL_BYTES).read_to_end(&mut tail)?;
+    let last_line = tail.rsplit(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
+    let is_complete_line = matches!(last_line, [] | b"GO" | [b'-', b'-', ..] | [b'#', ..] | [.., b';' | b'/']);
+    Ok(!is_complete_line || tail.trim_ascii_end().ends_with(b"),"))
 }
 
 /// Decides the role of a compressed or encrypted file by what it holds. `outer` is the kind of its first bytes.

@@ -13,6 +13,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use veritar_archive::{ExpectedContent, FileName};
+use veritar_history::document::RECEIPT_SUFFIX;
 use veritar_io::{ArchivePath, Child, StoredObject};
 use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
@@ -281,6 +282,12 @@ impl FoundArchives {
         // In a backup directory, suspect and unknown files are verified with the directory, so they are not listed.
         let lists_other_files = position == Position::Ordinary;
 
+        // `veritar backup` can publish content that a search would otherwise skip, such as an export.
+        let published: BTreeSet<Vec<u8>> = children
+            .iter()
+            .filter_map(|child| child.name.strip_suffix(RECEIPT_SUFFIX.as_bytes()))
+            .map(Vec::from)
+            .collect();
         let mut suspects = Vec::new();
         let mut has_sql_dump = false;
         for child in children {
@@ -296,6 +303,7 @@ impl FoundArchives {
                     has_sql_dump |= FileName::new(&child.name).promise() == ExpectedContent::Sql;
                     self.paths.push(child.path);
                 }
+                Ok(_) if published.contains(&child.name) => self.paths.push(child.path),
                 Ok(FileKind::Suspect) if lists_other_files => suspects.push(child.path),
                 Ok(FileKind::Other) if lists_other_files => self.other_files.push(child.path.name()),
                 Ok(_) if child.name == records::POSTGRES_MANIFEST.as_bytes() => self.manifests.push(child.path),

@@ -53,6 +53,13 @@ fn only_evidence_excuses_a_member() {
         (format!("({HEADER}; {row}) > db.sql; {scripts}; touch -d 2015-01-01 db.sql"), 1),
         (format!("mkdir install; ({HEADER}; {row}) | head -c -4 > install/schema.sql"), 1),
         (format!("mkdir backups; {HEADER} > backups/before-upgrade.sql"), 1),
+        (format!("mkdir pre-upgrade; {HEADER} > pre-upgrade/shop.sql"), 1),
+        (format!("mkdir example.com; {HEADER} > example.com/db.sql"), 1),
+        (format!("{HEADER} | head -n 1 > test.sql; touch -d 2015-01-01 test.sql"), 1),
+        (format!("(echo '<b>Warning</b>: x'; {dump} | tail -n +3 | head -c -12) > db.sql"), 1),
+        (format!("{dump} | tail -n +3 | iconv -t UTF-16 > db.sql"), 0),
+        (format!("{dump} | tail -n +3 | head -c -12 | iconv -t UTF-16 > db.sql"), 1),
+        (r#"mkdir log; seq -f '{"n":%g}' 999 | head -c -3 > log/app-2030-01-01.json"#.to_owned(), 0),
         ("tar -cz index.php > x; head -c 900 x > theme.tar.gz.part".to_owned(), 0),
         ("echo 'version https://git-lfs.github.com/spec/v1' > model.tar.gz".to_owned(), 0),
         (format!("{dump} | head -n -1 > db.sql.part"), 1),
@@ -87,6 +94,17 @@ fn exports_pass_unless_they_are_truncated() {
         assert!(exit == 1 && report.contains("export/truncated"), "{report}");
     }
     assert_eq!(shell.run(&format!(r#"echo '{{"error":"denied"}}' > b.json; {VERIFY} b.json"#)).0, 1);
+}
+
+#[test]
+fn a_search_finds_published_exports_and_truncated_rows() {
+    let shell = Shell::new(r#"mkdir b c; seq -f '{"n":%g}' 999 > export; tar -cf c/a.tar export"#);
+    shell.ok("veritar backup command --name shop --to b --unencrypted -- cat export; veritar verify b");
+    shell.ok(&format!("seq -f 'INSERT INTO t VALUES (%g);' 99 > c/shop.sql; {VERIFY} c; truncate -s -4 c/shop.sql"));
+    assert_eq!(shell.run(&format!("{VERIFY} c")).0, 1);
+    let error = r#"echo "{\"status\":500,\"error\":\"x\",\"trace\":\"$(seq -s, 2000)\"}" > export.json"#;
+    assert_eq!(shell.run(&format!("{error}; {VERIFY} export.json")).0, 1);
+    assert!(shell.ok(&format!("tar -c export* | {VERIFY} -")).contains("warning[content/"));
 }
 
 #[test]
