@@ -4,7 +4,7 @@
 //! local header, data, [descriptor] … │ central entry … │ [zip64 end, locator] end, comment
 //! ```
 //! A zip archive describes each member twice: in the *local header* before its data, and in the *central directory*.
-//! Some programs read only the first list and others only the second, so [`compare`] requires that they agree.
+//! Some programs read only the first list and others only the second, so the walk requires that they agree.
 
 mod comparison;
 mod directory;
