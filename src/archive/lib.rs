@@ -77,14 +77,15 @@ pub use pack::{
     PackError, PackOptions, PackSummary, PathSelector, TarWriter, estimate_size, is_sqlite_file, pack, pack_all,
 };
 pub use unpack::{
-    INCOMPLETE_MARKER, MetadataPolicy, RefusalReason, RefusedMember, Staging, TargetError, UnpackError, UnpackOptions,
-    UnpackWarning, Unpacked, Unpacker, WarningCount, check_extracted_bytes,
+    INCOMPLETE_MARKER, MetadataPolicy, OwnerSource, RefusalReason, RefusedMember, Staging, TargetError, UnpackError,
+    UnpackOptions, UnpackWarning, Unpacked, Unpacker, WarningCount, check_extracted_bytes,
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, Segment, Sink, SkipAllSink, Volume, VolumeLog, WalkOptions, WalkSummary,
-    WorkerPool, detect_non_tar, has_zip_directory, is_cpio, is_tar, join_volumes, no_members_finding, walk_cpio,
-    walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    WorkerPool, detect_non_tar, has_zip_directory, is_cpio, is_tar, join_volumes, no_members_finding,
+    open_zipped_snapshot, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use pack::{SkipReason, SkippedFile};
+pub use zip::is_damaged_or_intact_zip;

@@ -1631,13 +1631,21 @@ codes! {
         "An extraction without that file could be mistaken for a complete one.",
         "Run `veritar list ARCHIVE` to see the paths of all members. A path starts at the top of the archive, and a pattern such as `'*.pem'` matches in every directory.";
     EXTRACT_REFUSED = "extract/refused", Error, Fail,
-        "a member cannot be extracted safely",
-        "Writing this member could change files outside the target directory, or destroy another member.",
+        "a member cannot be extracted",
+        "The file system of the target cannot hold this member, or writing it could change files outside the target or destroy another member.",
         "Add `--salvage` to leave this member out and extract all others.";
     EXTRACT_LINK_NOT_SELECTED = "extract/link-not-selected", Error, Fail,
         "the content of a hard link was not selected",
         "An archive stores the content of a file only with its first name. veritar had already skipped that member, and it cannot read a pipe again.",
         "Add the first name to the paths, or save the archive to a file and extract from there.";
+    EXTRACT_CHAIN_GAP = "extract/chain-gap", Error, Fail,
+        "a chain of incremental archives lacks files",
+        "The newest archive lists these files as unchanged, but no earlier one has them. Either an archive is missing, or the backup has excluded them, which GNU tar records in the same way.",
+        "Give the full backup first, and every later archive after `--increments`. If the files were excluded, add `--severity extract/chain-gap=warning`.";
+    EXTRACT_CHAIN_DOUBTFUL = "extract/chain-doubtful", Warning, Fail,
+        "a chain of incremental archives may give the wrong files",
+        "Either the archives seem to be in the wrong order, or their renames of directories are unreliable. A shell pattern puts `inc-10.tar` before `inc-2.tar`.",
+        "Check the order of the archives. If it is right, check the content of the directories that were renamed.";
     EXTRACT_PRIVILEGES = "extract/privileges-skipped", Warning, Fail,
         "devices, setuid bits or capabilities were left out",
         "They would give other users of this machine more rights, so veritar restores them only on request. Programs such as sudo and ping do not work without them.",

@@ -89,14 +89,13 @@ mod threaded;
 mod trust;
 mod untrusted;
 mod xz;
-mod zip;
 mod zip_member;
 mod zstd;
 mod zstd_encoder;
 
 pub use age::has_age_identity;
 pub use gzip::gzip_header_bytes;
-pub use layer::{Layer, OpenedLayer};
+pub use layer::{Decoder, Layer, OpenedLayer};
 pub use layer_report::{Format, Integrity, LayerReport};
 pub use mangled::{
     DIAGNOSIS_BYTES, LineEndingCounts, MAX_EMPTY_ARCHIVE_BYTES, MissingHeader, all_zeros, describe_unknown, diagnose,

@@ -3,7 +3,7 @@
 use veritar_core::to_usize;
 
 use crate::layer_report::Format;
-use crate::{age, openpgp, zip};
+use crate::{age, openpgp};
 
 /// The layer format that begins with `head`, the first bytes of a stream.
 pub fn sniff(head: &[u8]) -> Option<Format> {
@@ -17,7 +17,6 @@ pub fn sniff(head: &[u8]) -> Option<Format> {
         // The header is followed by the magic number of a block, or by the end magic if the stream is empty.
         [b'B', b'Z', b'h', b'1'..=b'9', 0x31, 0x41, 0x59, 0x26, 0x53, 0x59, ..]
         | [b'B', b'Z', b'h', b'1'..=b'9', 0x17, 0x72, 0x45, 0x38, 0x50, 0x90, ..] => Some(Format::Bzip2),
-        [b'P', b'K', 3, 4, ..] if zip::holds_database(head) => Some(Format::Zip),
         _ if age::is_age(head) => Some(Format::Age),
         _ => openpgp::detect_message(head).map(|_| Format::OpenPgp),
     }
@@ -44,9 +43,6 @@ fn after_skippable_frame(head: &[u8]) -> &[u8] {
 
 /// Whether `head` starts a bbolt database, such as a snapshot of etcd. It is recognised by the magic number and the
 /// version in its first page.
-///
-/// Other kinds of databases are detected by the reader of archives. This one is needed here, because a zip file counts
-/// as a layer only if it holds such a database.
 pub fn is_bbolt(head: &[u8]) -> bool {
     head.get(16..24) == Some(b"\xED\xDA\x0C\xED\x02\0\0\0")
 }

@@ -12,7 +12,7 @@ use crate::salvage::SalvagedArchive;
 use crate::sniff::sniff;
 use crate::threaded::on_own_thread;
 use crate::trust::TrustPolicy;
-use crate::{age, bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zip, zstd};
+use crate::{age, bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zstd};
 
 /// A format is detected from this many bytes. So many are needed because text may precede an armored message.
 const HEAD_BYTES: usize = 4096;
@@ -140,8 +140,7 @@ pub fn open_layer(
         Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),
         Format::Age => age::open_age(layer, depth, limits, secrets)?,
         Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, secrets, threads)?,
-        Format::Zip => OpenedLayer::Readable(zip::open_zip(layer, depth, limits)),
-        Format::Tar | Format::Cpio | Format::File | Format::Folder => {
+        Format::Zip | Format::Tar | Format::Cpio | Format::File | Format::Folder => {
             let message = format!("{format} layer is not supported by this version");
             let finding = Finding::new(&code::WRAPPER_UNSUPPORTED, Location::at(depth, 0), message);
             OpenedLayer::Unreadable(refuse(layer, format, finding)?)

@@ -32,6 +32,7 @@ const DESCRIPTOR_HEAD_BYTES: usize = 12;
 pub enum ZipMethod {
     Stored,
     Deflate,
+    Deflate64,
     Bzip2,
     Zstd,
     Xz,
@@ -44,6 +45,7 @@ impl ZipMethod {
         match number {
             0 => Some(Self::Stored),
             8 => Some(Self::Deflate),
+            9 => Some(Self::Deflate64),
             12 => Some(Self::Bzip2),
             // The number of zstd was 20 in one version of the specification.
             20 | 93 => Some(Self::Zstd),
@@ -135,6 +137,7 @@ impl ZipDecoder {
                 inflated.pieces.into_iter().try_for_each(|(input_bytes, content)| emit(input_bytes, content))
             }
             (ZipMethod::Deflate, _) => self.inflater.inflate(&mut **layer, length, emit)?,
+            (ZipMethod::Deflate64, _) => inflate64(&mut **layer, length, emit)?,
             (ZipMethod::Stored, _) => copy(&mut **layer, length, emit)?,
             (ZipMethod::Bzip2, _) => decompress(layer, length, &|data| bzip2::open_bzip2(data, depth, limits), emit)?,
             (ZipMethod::Zstd, _) => decompress(layer, length, &|data| zstd::open_zstd(data, depth, limits), emit)?,
@@ -171,6 +174,13 @@ impl Default for ZipInflater {
 }
 
 impl ZipInflater {
+    /// Returns the first bytes of deflated `data`, with zeros for those that cannot be decoded.
+    pub fn start_of(data: &[u8]) -> [u8; 64] {
+        let mut start = [0; 64];
+        let _ = Decompress::new(false).decompress(data, &mut start, FlushDecompress::None);
+        start
+    }
+
     /// Decodes `data` ahead of the reader. Returns `None` if it is damaged or expands to more than `max_bytes`. The
     /// reader then decodes it again, so that all findings come from one place.
     pub fn inflate_ahead(&mut self, data: Bytes, max_bytes: u64) -> Option<InflatedZipMember> {
@@ -299,6 +309,28 @@ fn copy(source: &mut dyn Source, length: Option<u64>, emit: &mut Emit<'_>) -> io
         }
     }
     Ok(data.result())
+}
+
+/// Decodes Deflate64, with which Windows compresses large files.
+fn inflate64(source: &mut dyn Source, length: Option<u64>, emit: &mut Emit<'_>) -> io::Result<Result<(), ZipFault>> {
+    let mut inflater = Box::new(deflate64::InflaterManaged::new());
+    let mut output = vec![0; WINDOW_BYTES];
+    let invalid = || ZipFault::Corrupt("invalid Deflate64 data".to_owned());
+    let copied = copy(source, length, &mut |mut uncounted_bytes, data| {
+        let mut input = &*data;
+        loop {
+            let step = inflater.inflate(input, &mut output);
+            input = input.get(step.bytes_consumed..).unwrap_or_default();
+            match output.get(..step.bytes_written).unwrap_or_default() {
+                _ if step.data_error => return Err(invalid()),
+                [] if input.is_empty() => return Ok(()),
+                [] if step.bytes_consumed == 0 => return Err(invalid()),
+                [] => {}
+                content => emit(std::mem::take(&mut uncounted_bytes), Bytes::copy_from_slice(content))?,
+            }
+        }
+    })?;
+    Ok(copied.and_then(|()| inflater.finished().then_some(()).ok_or_else(invalid)))
 }
 
 /// Lends the input of the archive to the decoder of one member. Decoders own their input, so it is shared.

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use veritar_archive::tar::{BLOCK_BYTES, EndMarker, RawHeader};
 use veritar_archive::{
-    CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, SkipAllSink, VolumeLog, WalkOptions, walk_cpio,
-    walk_tar,
+    CpioVariant, MemberAction, SQL_HEAD_BYTES, SingleFile, Sink, SkipAllSink, VolumeLog, WalkOptions,
+    is_damaged_or_intact_zip, walk_cpio, walk_tar,
 };
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Budget, Depth, Entry, Finding, Limits, SecretProvider};
@@ -92,7 +92,9 @@ fn is_header(bytes: &[u8]) -> bool {
 
 /// Whether `bytes` begin like an archive, or like a supported single file such as a dump.
 fn is_content(bytes: &[u8]) -> bool {
-    is_header(bytes) || SingleFile::from_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
+    is_header(bytes)
+        || is_damaged_or_intact_zip(bytes)
+        || SingleFile::from_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
 }
 
 /// Walks `bytes` as a tar or cpio archive, and reports whether it is intact and how many members it has.

@@ -13,7 +13,7 @@ use super::treatment::ContentOrigin;
 use super::{SQL_HEAD_BYTES, SingleFile, SqlProgram, detect_sql_dump, may_start_sql_dump};
 use crate::cpio::CpioVariant;
 use crate::tar::{BLOCK_BYTES, RawHeader, has_ustar_magic};
-use crate::zip::is_zip_start;
+use crate::zip::{first_snapshot, is_zip_start};
 
 /// The number of bytes that [`classify`] needs. It may get fewer only if the content is shorter.
 pub const HEAD_BYTES: usize = SQL_HEAD_BYTES;
@@ -183,7 +183,7 @@ fn detect_zip(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_
         }
         ContentOrigin::Member => !has_plain_name,
     };
-    (may_be_backup || name.is_zip()).then_some(ContentKind::Zip)
+    (may_be_backup || name.is_zip() || first_snapshot(head).is_some()).then_some(ContentKind::Zip)
 }
 
 /// Whether `head` starts with enough digits for an intact header of a text variant of cpio.

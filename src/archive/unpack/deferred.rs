@@ -78,7 +78,7 @@ fn create_symlink(
         return Err(RefusalReason::InvalidName.into());
     }
     let (parent, name) = parents.open(path)?;
-    rustix::fs::symlinkat(&*symlink.target, parent, name)?;
+    rustix::fs::symlinkat(&*symlink.target, parent, name).map_err(Rejection::of_link)?;
     Ok(symlink.metadata.apply(FileHandle::Named(parent.as_fd(), name), problems)?)
 }
 
@@ -86,7 +86,7 @@ fn link_to_symlink(parents: &mut Parents<'_>, path: &[u8], original: &[u8]) -> R
     let (original_parent, original_name) = split_path(original);
     let original_parent = open_without_links(parents.root, original_parent)?;
     let (parent, name) = parents.open(path)?;
-    Ok(rustix::fs::linkat(original_parent, original_name, parent, name, AtFlags::empty())?)
+    rustix::fs::linkat(original_parent, original_name, parent, name, AtFlags::empty()).map_err(Rejection::of_link)
 }
 
 fn finish_directory(

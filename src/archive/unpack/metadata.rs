@@ -17,6 +17,12 @@ const OWNER_BITS: u32 = 0o700;
 const GROUP_BITS: u32 = 0o070;
 const MODE_BITS: u32 = 0o7777;
 
+/// overlayfs marks a deleted file with a character device of this number, which grants nothing.
+const WHITEOUT: (u64, u64) = (0, 0);
+
+/// FAT rounds times to this many seconds.
+const TIME_STEP_SECONDS: u64 = 2;
+
 const CAPABILITIES: &[u8] = b"security.capability";
 const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
 const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
@@ -36,6 +42,23 @@ pub enum MetadataPolicy {
     Unprivileged,
     /// Everything is restored.
     Privileged,
+}
+
+/// Says whether the name or the number in an archive determines an owner or group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OwnerSource {
+    /// The number is restored.
+    Number,
+    /// The name is looked up on this machine. The number is restored if the name is unknown.
+    Name,
+}
+
+/// Removes the access control lists that `directory` has inherited, so that it does not pass them on.
+pub(super) fn remove_acls(directory: BorrowedFd<'_>) {
+    for name in [DEFAULT_ACL, ACCESS_ACL] {
+        // Usually there is no list.
+        let _ = rustix::fs::fremovexattr(directory, name);
+    }
 }
 
 /// The metadata to set on one file.
@@ -64,14 +87,15 @@ struct Values {
 /// Derives the [`Metadata`] of members.
 pub(super) struct MetadataReader {
     policy: MetadataPolicy,
+    owners: Option<OwnerSource>,
     user: Uid,
-    /// The users and groups of this system. They are only read if an access control list needs them.
+    /// The users and groups of this system. They are only read when they are needed.
     ids: OnceCell<OwnerIds>,
 }
 
 impl MetadataReader {
-    pub(super) fn new(policy: MetadataPolicy) -> Self {
-        Self { policy, user: rustix::process::geteuid(), ids: OnceCell::new() }
+    pub(super) fn new(policy: MetadataPolicy, owners: Option<OwnerSource>) -> Self {
+        Self { policy, owners, user: rustix::process::geteuid(), ids: OnceCell::new() }
     }
 
     /// Returns the mode for a directory that has no member of its own. The umask applies to it.
@@ -83,6 +107,7 @@ impl MetadataReader {
     pub(super) fn reason_to_skip(&self, entry: &Entry<'_>) -> Option<UnpackWarning> {
         match entry.kind {
             EntryKind::Other => Some(UnpackWarning::UnknownType),
+            EntryKind::Character if entry.device == Some(WHITEOUT) && self.policy != MetadataPolicy::Private => None,
             EntryKind::Character | EntryKind::Block if self.policy != MetadataPolicy::Privileged => {
                 Some(UnpackWarning::DeviceSkipped)
             }
@@ -97,11 +122,12 @@ impl MetadataReader {
     }
 
     fn values(&self, entry: &Entry<'_>, warn: &dyn Fn(UnpackWarning)) -> Values {
+        let (uid, gid) = self.owner(entry, warn);
         let mut values = Values {
             kind: entry.kind,
             mode: entry.mode & MODE_BITS,
-            uid: entry.uid,
-            gid: entry.gid,
+            uid,
+            gid,
             sets_owner: self.user.is_root(),
             mtime: entry.mtime,
             attributes: Vec::new(),
@@ -112,9 +138,6 @@ impl MetadataReader {
         // the list restores these bits. If that fails, the group must not gain access.
         if let Some(permissions) = owning_group_permissions(entry) {
             values.mode &= !GROUP_BITS | (permissions << 3);
-        }
-        if !values.sets_owner && entry.uid != u64::from(self.user.as_raw()) {
-            warn(UnpackWarning::OwnerNeedsRoot);
         }
         if values.set_id_bits() != 0 && self.policy != MetadataPolicy::Privileged {
             values.mode &= !values.set_id_bits();
@@ -132,12 +155,27 @@ impl MetadataReader {
         values
     }
 
+    fn owner(&self, entry: &Entry<'_>, warn: &dyn Fn(UnpackWarning)) -> (u64, u64) {
+        let ids = self.ids.get_or_init(OwnerIds::read);
+        let (user, group) = (ids.user(entry.uname), ids.group(entry.gname));
+        let by_name = (user.map_or(entry.uid, u64::from), group.map_or(entry.gid, u64::from));
+        let by_number = (entry.uid, entry.gid);
+        let is_unknown = (user.is_none() && !entry.uname.is_empty()) || (group.is_none() && !entry.gname.is_empty());
+        match self.owners {
+            Some(OwnerSource::Name) if is_unknown => warn(UnpackWarning::OwnerUnknown),
+            None if by_name != by_number && self.user.is_root() => warn(UnpackWarning::OwnerRenumbered),
+            _ => {}
+        }
+        if self.owners == Some(OwnerSource::Name) { by_name } else { by_number }
+    }
+
     /// Returns an access control list in its binary form.
     ///
     /// `tar --xattrs` stores a list both as text and in binary. The binary form is preferred, because the text may name
-    /// users that do not exist on this machine.
+    /// users that do not exist on this machine. The text counts only if owners are restored by name.
     fn acl(&self, entry: &Entry<'_>, name: &[u8], text_name: &[u8], warn: &dyn Fn(UnpackWarning)) -> Option<Vec<u8>> {
-        if let Some(binary) = attribute_value(entry, name) {
+        let prefers_text = self.owners == Some(OwnerSource::Name) && attribute_value(entry, text_name).is_some();
+        if let Some(binary) = attribute_value(entry, name).filter(|_| !prefers_text) {
             return Some(binary.to_vec());
         }
         let text = attribute_value(entry, text_name)?;
@@ -242,20 +280,29 @@ impl Metadata {
     pub(super) fn apply(&self, file: FileHandle<'_>, problems: &Problems) -> Result<()> {
         let Some(values) = &self.values else { return Ok(()) };
         let tolerate = |result: Result<()>, warning: fn(i32) -> UnpackWarning| match result {
-            Ok(()) => Ok(()),
+            Ok(()) => Ok(true),
             Err(error @ (Errno::IO | Errno::DQUOT | Errno::ROFS)) => Err(error),
             Err(Errno::NOSPC) if file.is_disk_full() => Err(Errno::NOSPC),
             Err(error) => {
                 problems.warn(warning(error.raw_os_error()), &self.member);
-                Ok(())
+                Ok(false)
             }
         };
 
         let mut status = file.status()?;
-        let has_owner = (u64::from(status.st_uid), u64::from(status.st_gid)) == (values.uid, values.gid);
-        if values.sets_owner && !has_owner {
-            tolerate(file.set_owner(values.uid, values.gid), UnpackWarning::OwnerFailed)?;
+        let has_owner =
+            |status: &Stat| (u64::from(status.st_uid), u64::from(status.st_gid)) == (values.uid, values.gid);
+        if !has_owner(&status) {
+            // Other users than root can still choose among their own groups.
+            let changed = file.set_owner(values.uid, values.gid);
+            let failure: fn(i32) -> UnpackWarning = match values.sets_owner {
+                true => UnpackWarning::OwnerFailed,
+                false => |_| UnpackWarning::OwnerNeedsRoot,
+            };
             status = file.status()?;
+            if tolerate(changed, failure)? && !has_owner(&status) {
+                problems.warn(UnpackWarning::OwnerIgnored, &self.member);
+            }
         }
 
         // After one attribute has failed, the others are still tried.
@@ -265,8 +312,10 @@ impl Metadata {
 
         if values.kind != EntryKind::Symlink {
             let mode = self.allowed_mode(values, &status, problems);
-            if status.st_mode & MODE_BITS != mode {
-                tolerate(file.set_mode(mode), UnpackWarning::ModeFailed)?;
+            let is_changed =
+                status.st_mode & MODE_BITS != mode && tolerate(file.set_mode(mode), UnpackWarning::ModeFailed)?;
+            if is_changed && file.status()?.st_mode & MODE_BITS != mode {
+                problems.warn(UnpackWarning::ModeIgnored, &self.member);
             }
             for (name, list) in [(ACCESS_ACL, &values.access_acl), (DEFAULT_ACL, &values.default_acl)] {
                 if let Some(list) = list {
@@ -274,7 +323,11 @@ impl Metadata {
                 }
             }
         }
-        tolerate(file.set_time(values.mtime), UnpackWarning::TimeFailed)
+        let is_changed = tolerate(file.set_time(values.mtime), UnpackWarning::TimeFailed)?;
+        if is_changed && values.mtime.seconds.abs_diff(file.status()?.st_mtime) > TIME_STEP_SECONDS {
+            problems.warn(UnpackWarning::TimeIgnored, &self.member);
+        }
+        Ok(())
     }
 
     /// Returns the mode without setuid or setgid bits that would grant the rights of the wrong user or group.

@@ -23,6 +23,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use rustix::fs::{AtFlags, FileType, Mode};
@@ -35,7 +36,7 @@ use paths::with_parent;
 use problems::{MemberName, Problems, Rejection};
 use writers::{NewFile, Writers};
 
-pub use metadata::MetadataPolicy;
+pub use metadata::{MetadataPolicy, OwnerSource};
 pub use problems::{RefusalReason, RefusedMember, UnpackError, UnpackWarning, WarningCount};
 pub use staging::{INCOMPLETE_MARKER, Staging, TargetError};
 
@@ -54,6 +55,8 @@ pub struct UnpackOptions<'a> {
     pub threads: usize,
     /// Says which metadata is restored.
     pub metadata: MetadataPolicy,
+    /// With `None`, owners are restored by number, with a warning if their names have other numbers here.
+    pub owners: Option<OwnerSource>,
     /// Whether blocks of zeros become holes in every file, and not only where the archive records a hole.
     pub makes_holes: bool,
 }
@@ -74,8 +77,10 @@ pub struct Unpacker {
     /// The hashes of the paths of skipped members, such as devices. Hard links to them are skipped for the same reason.
     skipped: HashMap<u64, UnpackWarning>,
     path_hasher: RandomState,
-    /// The directory whose metadata belongs to a target that already exists.
-    held_back_directory: Option<Vec<u8>>,
+    /// The directories whose metadata belongs to targets that already exist.
+    held_back_directories: Vec<Vec<u8>>,
+    /// Whether a trial has shown that the file system has symbolic links.
+    has_symlinks: bool,
     members: u64,
     content_bytes: u64,
     held_bytes: u64,
@@ -94,8 +99,8 @@ pub struct Unpacked {
     pub unwritten_files: u64,
     /// The ways in which the result differs from the archive.
     pub warnings: problems::Warnings,
-    /// The metadata for a target directory that already exists.
-    target_metadata: Option<Metadata>,
+    /// The metadata for target directories that already exist, by the paths of their trees.
+    target_metadata: HashMap<Vec<u8>, Metadata>,
 }
 
 impl Unpacker {
@@ -108,13 +113,14 @@ impl Unpacker {
             writers: Writers::new(&root, &problems, options),
             root,
             limits: options.limits.clone(),
-            metadata: MetadataReader::new(options.metadata),
+            metadata: MetadataReader::new(options.metadata, options.owners),
             problems,
             deferred: Deferred::default(),
             files: HashMap::new(),
             skipped: HashMap::new(),
             path_hasher: RandomState::new(),
-            held_back_directory: None,
+            held_back_directories: Vec::new(),
+            has_symlinks: false,
             members: 0,
             content_bytes: 0,
             held_bytes: 0,
@@ -155,7 +161,7 @@ impl Unpacker {
     /// # Errors
     /// Fails if the memory limit is reached.
     pub fn add_possible_parent(&mut self, entry: &Entry<'_>, path: &[u8]) -> Result<(), UnpackError> {
-        if self.held_back_directory.as_deref() == Some(path) {
+        if self.held_back_directories.iter().any(|held| held == path) {
             return Ok(());
         }
         // Most of these directories are never created, so the warnings from reading their metadata are dropped.
@@ -217,6 +223,11 @@ impl Unpacker {
         self.writers.wait();
     }
 
+    /// Whether the file system has refused a member so far.
+    pub fn has_unfit_member(&self) -> bool {
+        self.problems.has_unfit_member.load(Ordering::Relaxed)
+    }
+
     /// Counts memory that is held until the end.
     ///
     /// # Errors
@@ -240,9 +251,9 @@ impl Unpacker {
         self.writers.wait();
         self.problems.take_error()?;
 
-        let held_back = self.held_back_directory.and_then(|path| self.deferred.directories.remove(&path));
+        let with_metadata = |path| self.deferred.directories.remove(&path)?.metadata.map(|metadata| (path, metadata));
+        let target_metadata = self.held_back_directories.into_iter().filter_map(with_metadata).collect();
         self.deferred.finish(&self.root, &self.problems)?;
-        let target_metadata = held_back.and_then(|directory| directory.metadata);
         Ok(Unpacked { target_metadata, ..self.problems.take_result() })
     }
 
@@ -289,6 +300,7 @@ impl Unpacker {
         self.remove_earlier(path, member)?;
         match entry.kind {
             EntryKind::Symlink => {
+                self.try_symlink(path)?;
                 self.hold(metadata.held_bytes().saturating_add(link.len()))?;
                 self.add_symlink(path, Arc::new(Symlink { target: link.to_vec(), metadata }))
             }
@@ -340,7 +352,13 @@ impl Unpacker {
             self.hold(DEFERRED_BYTES.saturating_add(path.len()))?;
             with_parent(&self.root, path, |parent, name| match rustix::fs::mkdirat(parent, name, mode) {
                 // On a file system that ignores case, the directory may exist under another spelling.
-                Err(Errno::EXIST) if paths::is_directory(parent, name) => Ok(()),
+                Err(Errno::EXIST) if paths::is_directory(parent, name) => {
+                    if self.members > 0 {
+                        let directory = MemberName::of(&Entry::new(base_name(path), EntryKind::Directory));
+                        self.problems.warn(UnpackWarning::DirectoryMerged, &directory);
+                    }
+                    Ok(())
+                }
                 created => created,
             })?;
         }
@@ -383,6 +401,21 @@ impl Unpacker {
         Ok(())
     }
 
+    /// Learns at the first symbolic link whether the file system has any, instead of at the end. The trial link points
+    /// to its own directory, so no path can leave the tree through it.
+    fn try_symlink(&mut self, path: &[u8]) -> Result<(), Rejection> {
+        if !self.has_symlinks {
+            self.writers.wait();
+            with_parent(&self.root, path, |parent, name| rustix::fs::symlinkat(".", parent, name))
+                .map_err(Rejection::of_link)?;
+            let removed =
+                with_parent(&self.root, path, |parent, name| rustix::fs::unlinkat(parent, name, AtFlags::empty()));
+            removed.map_err(|error| Rejection::System(error.into()))?;
+            self.has_symlinks = true;
+        }
+        Ok(())
+    }
+
     fn add_symlink(&mut self, path: &[u8], symlink: Arc<Symlink>) -> Result<(), Rejection> {
         self.hold(DEFERRED_BYTES.saturating_add(path.len()))?;
         self.deferred.symlinks.insert(path.to_vec(), symlink);
@@ -421,7 +454,7 @@ impl Unpacker {
             Ok(()) => self.add_file(path),
             // The file system has refused the original.
             Err(Errno::NOENT) => Err(RefusalReason::LinkWithoutOriginal.into()),
-            Err(error) => Err(error.into()),
+            Err(error) => Err(Rejection::of_link(error)),
         }
     }
 
@@ -441,7 +474,7 @@ impl Unpacker {
         match created {
             Ok(()) => self.add_file(path),
             // Such a file has no content, so no data is lost without it.
-            Err(error @ (Errno::PERM | Errno::OPNOTSUPP | Errno::OVERFLOW)) => {
+            Err(error @ (Errno::PERM | Errno::OPNOTSUPP | Errno::NOSYS | Errno::OVERFLOW)) => {
                 Err(Rejection::Skipped(UnpackWarning::SpecialFileFailed(error.raw_os_error())))
             }
             Err(error) => Err(error.into()),

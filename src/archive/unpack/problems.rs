@@ -50,6 +50,17 @@ pub enum RefusalReason {
     SameName,
     #[error("its name or link target is too long or invalid on this file system")]
     InvalidName,
+    #[error("this file system cannot create the link")]
+    LinkUnsupported,
+    #[error("it is too large for this file system")]
+    TooLarge,
+}
+
+impl RefusalReason {
+    /// Whether another file system could hold the member.
+    pub fn is_due_to_target(self) -> bool {
+        matches!(self, Self::SameName | Self::InvalidName | Self::LinkUnsupported | Self::TooLarge)
+    }
 }
 
 /// A member that was not written.
@@ -78,6 +89,18 @@ pub enum UnpackWarning {
     Replaced,
     /// A member belongs to another user, and only root can give files away.
     OwnerNeedsRoot,
+    /// The name of the owner or group has another number on this machine than in the archive.
+    OwnerRenumbered,
+    /// This machine does not know the name of the owner or group, so the number was restored.
+    OwnerUnknown,
+    /// The file system accepted the owner, but did not store it.
+    OwnerIgnored,
+    /// The file system accepted the mode, but did not store it.
+    ModeIgnored,
+    /// The file system accepted the modification time, but did not store it.
+    TimeIgnored,
+    /// The file system takes a directory for another one, whose name differs only in case.
+    DirectoryMerged,
     /// The owner could not be set.
     OwnerFailed(i32),
     /// A setuid or setgid bit was left out, because the file has another owner or group than in the archive.
@@ -131,6 +154,16 @@ pub(super) enum Rejection {
 }
 
 impl Rejection {
+    /// Converts an error from creating a link. File systems without links have many ways to say so.
+    pub(super) fn of_link(error: Errno) -> Self {
+        match error {
+            Errno::PERM | Errno::ACCESS | Errno::OPNOTSUPP | Errno::NOSYS | Errno::MLINK | Errno::XDEV => {
+                RefusalReason::LinkUnsupported.into()
+            }
+            other => other.into(),
+        }
+    }
+
     /// Converts the rejection of something that must be written into an error.
     pub(super) fn into_error(self, path: &[u8]) -> UnpackError {
         let error = match self {
@@ -162,7 +195,10 @@ impl From<Errno> for Rejection {
             Errno::EXIST | Errno::NOTDIR | Errno::ISDIR | Errno::NOTEMPTY | Errno::LOOP => {
                 Self::Refused(RefusalReason::SameName)
             }
-            Errno::NAMETOOLONG | Errno::INVAL | Errno::ILSEQ => Self::Refused(RefusalReason::InvalidName),
+            // SMB servers and FUSE drivers deny that a name exists if they cannot store it.
+            Errno::NOENT | Errno::NAMETOOLONG | Errno::INVAL | Errno::ILSEQ => {
+                Self::Refused(RefusalReason::InvalidName)
+            }
             _ => Self::System(error.into()),
         }
     }
@@ -174,6 +210,8 @@ pub(super) struct Problems {
     state: Mutex<ProblemState>,
     /// Lets threads check for an error without taking the lock. It stays set after the error has been taken.
     has_failed: AtomicBool,
+    /// Whether the file system has refused a member.
+    pub(super) has_unfit_member: AtomicBool,
     max_refused: usize,
 }
 
@@ -208,6 +246,7 @@ impl Problems {
     pub(super) fn reject(&self, rejection: Rejection, member: &MemberName) -> Result<(), UnpackError> {
         match rejection {
             Rejection::Refused(reason) => {
+                self.has_unfit_member.fetch_or(reason.is_due_to_target(), Ordering::Relaxed);
                 let result = &mut self.lock().result;
                 result.refused_count = result.refused_count.saturating_add(1);
                 let position = result.refused.partition_point(|earlier| earlier.offset <= member.offset);

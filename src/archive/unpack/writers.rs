@@ -15,13 +15,14 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
-use rustix::fs::OFlags;
+use rustix::fs::{AtFlags, OFlags};
+use rustix::process::{Resource, getrlimit};
 use veritar_core::{parent_path, to_u64};
 
 use super::UnpackOptions;
 use super::metadata::{FileHandle, Metadata};
 use super::paths::with_parent;
-use super::problems::{Problems, Rejection};
+use super::problems::{Problems, RefusalReason, Rejection};
 
 /// More threads than this only compete for the locks of the file system.
 const MAX_THREADS: usize = 8;
@@ -242,6 +243,7 @@ struct FileWriter {
 
 struct OpenFile {
     file: File,
+    path: Vec<u8>,
     metadata: Metadata,
     /// The length so far, including holes.
     bytes: u64,
@@ -289,18 +291,29 @@ impl FileWriter {
                 Step::Create(_) | Step::Close => open.finish(&self.problems, self.syncs_each_file),
             };
             match result {
-                Err(error) => self.problems.reject_file(Rejection::System(error), &open.metadata.member),
+                Err(error) => self.abandon(open, error),
                 Ok(()) if matches!(step, Step::Close) => {}
                 Ok(()) => self.open = Some(open),
             }
         }
     }
 
+    /// Reports a failed write. The size limit of a file system, such as FAT, affects only this file.
+    fn abandon(&self, OpenFile { file, path, metadata, .. }: OpenFile, error: io::Error) {
+        drop(file);
+        let is_too_large = error.kind() == io::ErrorKind::FileTooLarge && getrlimit(Resource::Fsize).current.is_none();
+        let remove =
+            || with_parent(&self.root, &path, |parent, name| rustix::fs::unlinkat(parent, name, AtFlags::empty()));
+        let rejection =
+            if is_too_large && remove().is_ok() { RefusalReason::TooLarge.into() } else { Rejection::System(error) };
+        self.problems.reject_file(rejection, &metadata.member);
+    }
+
     fn create(&mut self, NewFile { path, metadata }: NewFile) {
         self.open = None;
         let mode = metadata.initial_mode();
         match with_parent(&self.root, &path, |parent, name| rustix::fs::openat(parent, name, CREATE_FILE, mode)) {
-            Ok(file) => self.open = Some(OpenFile { file: file.into(), metadata, bytes: 0, written_end: 0 }),
+            Ok(file) => self.open = Some(OpenFile { file: file.into(), path, metadata, bytes: 0, written_end: 0 }),
             Err(error) => self.problems.reject_file(error.into(), &metadata.member),
         }
     }

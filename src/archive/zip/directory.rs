@@ -24,7 +24,7 @@ pub(crate) struct EntryPlace {
     /// The offset of the member in the file, even if other data precedes the archive.
     pub(crate) offset: u64,
     /// The distance from the entry to the end of the file.
-    from_end: usize,
+    pub(super) from_end: usize,
 }
 
 impl EntryPlace {
@@ -70,7 +70,7 @@ impl Directory {
 
 /// Returns the position of the central directory, and the number of bytes that were put before the archive after it had
 /// been written.
-fn locate(file: &[u8]) -> Option<(Range<usize>, u64)> {
+pub(super) fn locate(file: &[u8]) -> Option<(Range<usize>, u64)> {
     let search_start = file.len().saturating_sub(MAX_END_BYTES);
     let searched = file.get(search_start..)?;
     let (end_offset, record) = memchr::memmem::rfind_iter(searched, Record::END_SIGNATURE)
@@ -85,7 +85,7 @@ fn locate(file: &[u8]) -> Option<(Range<usize>, u64)> {
 }
 
 /// Returns the offset and the content of the zip64 end record, if there is one before the record at `end_offset`.
-fn zip64_end(file: &[u8], end_offset: usize) -> Option<(usize, End)> {
+pub(super) fn zip64_end(file: &[u8], end_offset: usize) -> Option<(usize, End)> {
     let locator_offset = end_offset.checked_sub(Record::Locator64.fixed_bytes())?;
     let locator = Record::Locator64.at_start_of(file.get(locator_offset..)?)?;
     let record_at = |offset: usize| Some((offset, End::parse_zip64(Record::End64.at_start_of(file.get(offset..)?)?)));

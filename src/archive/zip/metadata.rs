@@ -180,12 +180,37 @@ fn path<'a>(local: &'a Common, central: Option<&'a CentralEntry>) -> Cow<'a, [u8
     let central_name = central.and_then(|central| central.common.unicode_name.as_deref());
     let name = local.unicode_name.as_deref().or(central_name).unwrap_or(&local.name);
 
-    // Some Windows programs separate directories with backslashes. In Shift JIS, that byte can be part of a character.
+    // Some Windows programs separate directories with backslashes.
     let may_be_from_windows = central.is_none_or(|central| !UNIX_SYSTEMS.contains(&central.system));
-    if may_be_from_windows && name.contains(&b'\\') && !name.contains(&b'/') && str::from_utf8(name).is_ok() {
-        return name.iter().map(|byte| if *byte == b'\\' { b'/' } else { *byte }).collect();
+    if may_be_from_windows && name.contains(&b'\\') && !name.contains(&b'/') {
+        let kept = if str::from_utf8(name).is_ok() { Vec::new() } else { second_bytes(name) };
+        let is_separator = |index, byte| byte == b'\\' && kept.binary_search(&index).is_err();
+        return name
+            .iter()
+            .enumerate()
+            .map(|(index, byte)| if is_separator(index, *byte) { b'/' } else { *byte })
+            .collect();
     }
     Cow::Borrowed(name)
+}
+
+/// Returns the positions of the second bytes of characters, if `name` can be in Shift JIS, GBK or Big5. Such a byte can
+/// have the value of a backslash.
+fn second_bytes(name: &[u8]) -> Vec<usize> {
+    // European names have single letters with accents among ASCII letters.
+    let follows_letter = |[before, byte]: &[u8; 2]| byte.is_ascii() || before.is_ascii_alphabetic();
+    if name.first().is_some_and(u8::is_ascii) && name.array_windows().all(follows_letter) {
+        return Vec::new();
+    }
+    let read = |is_first: fn(u8) -> bool| {
+        let mut bytes = name.iter().enumerate();
+        let mut positions = Vec::new();
+        while bytes.any(|(_, byte)| is_first(*byte)) {
+            positions.push(bytes.next().filter(|(_, byte)| **byte >= 0x40)?.0);
+        }
+        Some(positions)
+    };
+    read(|byte| byte > 0x80).or_else(|| read(|byte| matches!(byte, 0x81..=0x9F | 0xE0..))).unwrap_or_default()
 }
 
 impl CentralEntry {

@@ -1,7 +1,7 @@
 //! Parses each kind of record. The offsets of the fields are those in section 4.3 of APPNOTE.TXT.
 
 use veritar_core::{bytes_at, le_u16, le_u32, le_u64, to_usize};
-use veritar_envelope::ZIP_DESCRIPTOR;
+use veritar_envelope::{ZIP_DESCRIPTOR, ZipInflater, ZipMethod, is_bbolt};
 
 use super::metadata::{ExtraFields, Stamp};
 
@@ -74,6 +74,14 @@ pub(crate) fn is_zip_start(head: &[u8]) -> bool {
     let has_signature = matches!(Record::of(head), Some(Record::LocalHeader | Record::End));
     // Text can begin with a signature, but it lacks the small numbers that follow in a real record.
     has_signature && head.iter().take(Record::End.fixed_bytes()).any(|byte| *byte == 0)
+}
+
+/// Returns the name of the first member, if that is a deflated bbolt database such as a snapshot of etcd.
+pub(crate) fn first_snapshot(head: &[u8]) -> Option<Box<[u8]>> {
+    let record = Record::LocalHeader.at_start_of(head)?;
+    let Common { method, is_encrypted, name, .. } = LocalHeader::parse(record).common;
+    let is_deflated = ZipMethod::from_number(method) == Some(ZipMethod::Deflate) && !is_encrypted;
+    (is_deflated && is_bbolt(&ZipInflater::start_of(head.get(record.len()..)?))).then_some(name)
 }
 
 /// The checksum and the sizes of a member.

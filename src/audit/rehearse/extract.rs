@@ -174,7 +174,8 @@ fn extract(
     let root = File::open(target).map_err(target_error)?;
     // Some files, such as the database of a Swarm, are mostly zeros.
     let (limits, threads) = (&options.limits, options.threads);
-    let unpacking = UnpackOptions { limits, threads, metadata: MetadataPolicy::Private, makes_holes: true };
+    let unpacking =
+        UnpackOptions { limits, threads, metadata: MetadataPolicy::Private, owners: None, makes_holes: true };
     let unpacker = Unpacker::new(root.try_clone().map_err(target_error)?.into(), unpacking);
     // The error is stored outside the extractor, because `walk` does not return the extractor after a stop.
     let mut error = None;

@@ -31,7 +31,7 @@ pub(crate) fn series_steps(
     let mut steps = vec![match archives {
         [only] if format_of(only) == "folder" => plan.copy(only),
         [only] => plan.extract(only),
-        _ => plan.extract_chain(),
+        _ => plan.extract_chain(archives[0], &archives[1..]),
     }];
     let dumps = plan.dumps(newest);
     steps.extend(databases::steps(&dumps, names));
@@ -140,26 +140,21 @@ impl Plan<'_> {
         PlannedRestoreStep { action, needs: self.needs(), commands, ..PlannedRestoreStep::default() }
     }
 
-    /// Applies incremental archives with GNU tar, which also removes the files that were deleted between the backups.
-    fn extract_chain(&self) -> PlannedRestoreStep {
-        let directory = &self.directory;
-        let arguments = |archive: &&ArchiveRecord| format!("{}{}", quoted_source(archive), self.options(archive));
-        let all = || self.archives.iter().map(arguments);
-
-        let mut commands: Vec<String> =
-            all().map(|archive| format!("veritar verify --allow-unknown -q {archive}")).collect();
-        commands.push(format!("mkdir {directory}"));
-        // tar stops at the end marker. Unless `cat` reads the padding after it, the closed pipe makes the step fail.
-        let extract = format!("(tar -x --incremental -f - -C {directory} && cat > /dev/null)");
-        commands.extend(all().map(|archive| format!("veritar cat {archive} | {extract}")));
-
-        let increments = counted(self.archives.len().saturating_sub(1), "incremental backup");
-        let mut needs = self.needs();
-        needs.push("GNU tar".to_owned());
+    fn extract_chain(&self, full: &ArchiveRecord, increments: &[&ArchiveRecord]) -> PlannedRestoreStep {
+        let sources: Vec<String> = increments.iter().map(|archive| quoted_source(archive)).collect();
+        let options =
+            self.archives.iter().map(|archive| self.options(archive)).max_by_key(String::len).unwrap_or_default();
+        let (source, sources, directory) = (quoted_source(full), sources.join(" "), &self.directory);
+        let mut command = format!("veritar extract {source} --increments {sources} --to {directory}{options}");
+        // In a full backup, the files that tar lists as unchanged have been excluded.
+        if full.facts.as_ref().and_then(|facts| facts.listing.as_ref()).is_some_and(|listing| listing.unchanged > 0) {
+            command += &format!(" --severity {}=warning", code::EXTRACT_CHAIN_GAP.id);
+        }
+        let increments = counted(increments.len(), "incremental backup");
         PlannedRestoreStep {
-            action: format!("Verify the full backup and {increments}, and extract them into a new directory"),
-            needs,
-            commands,
+            action: format!("Extract the full backup and {increments} into a new directory"),
+            needs: self.needs(),
+            commands: vec![command],
             ..PlannedRestoreStep::default()
         }
     }

@@ -170,6 +170,20 @@ pub fn open_salvaged(file: Salvaged, context: &mut SalvageContext<'_>) -> io::Re
     Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: Some(Box::new(archive)) }))
 }
 
+impl LayerStack {
+    /// Decodes all content into `scratch`, so that it can be read in any order.
+    ///
+    /// # Errors
+    /// The input could not be read, or there is no space for the content.
+    pub fn stored_in(mut self, mut scratch: veritar_io::Scratch) -> io::Result<Self> {
+        while let Some(chunk) = self.layer.take(CHUNK_BYTES)? {
+            io::Write::write_all(&mut scratch, &chunk.bytes)?;
+        }
+        let content = MemorySource::new(scratch.into_bytes()?);
+        Ok(Self { layer: Box::new(PredecodedLayer { content, reports: self.layer.close()? }), ..self })
+    }
+}
+
 /// The format of the layer that `input` starts with.
 fn sniff_start(input: &[u8]) -> Option<Format> {
     sniff(input.get(..HEAD_BYTES).unwrap_or(input))

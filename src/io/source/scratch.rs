@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::path::PathBuf;
 
 use bytes::Bytes;
 use veritar_core::to_u64;
@@ -20,9 +21,30 @@ pub struct Scratch {
     memory: Vec<u8>,
     file: Option<File>,
     bytes: u64,
+    directory: Option<PathBuf>,
 }
 
 impl Scratch {
+    /// Creates a buffer whose file lies in `directory` instead of `TMPDIR`.
+    pub fn in_directory(directory: PathBuf) -> Self {
+        Self { directory: Some(directory), ..Self::default() }
+    }
+
+    /// Moves the bytes in memory to the file.
+    fn spill(&mut self) -> io::Result<()> {
+        let mut write = || match &mut self.file {
+            Some(file) => file.write_all(&self.memory),
+            None => {
+                // The file has no name, so it disappears with the process even after a crash.
+                let file = self.directory.as_ref().map_or_else(tempfile::tempfile, tempfile::tempfile_in)?;
+                self.file.insert(file).write_all(&self.memory)
+            }
+        };
+        write().map_err(|error| temporary_file_error(&error, self.directory.is_none()))?;
+        self.memory.clear();
+        Ok(())
+    }
+
     /// Returns the number of bytes written so far.
     pub fn bytes(&self) -> u64 {
         self.bytes
@@ -33,8 +55,10 @@ impl Scratch {
     /// # Errors
     /// The file could not be written or mapped.
     pub fn into_bytes(mut self) -> io::Result<Bytes> {
-        let Some(mut file) = self.file.take() else { return Ok(self.memory.into()) };
-        file.write_all(&self.memory).map_err(temporary_file_error)?;
+        if self.file.is_some() {
+            self.spill()?;
+        }
+        let Some(file) = self.file else { return Ok(self.memory.into()) };
         let length = usize::try_from(self.bytes).map_err(io::Error::other)?;
         let map =
             GuardedMap::new(&file, length).ok_or_else(|| io::Error::other("a temporary file cannot be mapped"))?;
@@ -47,13 +71,7 @@ impl Write for Scratch {
         // At most one chunk is accepted at a time, so that a large write cannot exceed the memory limit.
         let bytes = bytes.get(..CHUNK_BYTES).unwrap_or(bytes);
         if self.memory.len().saturating_add(bytes.len()) > MAX_MEMORY_BYTES {
-            let file = match &mut self.file {
-                Some(file) => file,
-                // The file has no name, so it disappears with the process even after a crash.
-                None => self.file.insert(tempfile::tempfile().map_err(temporary_file_error)?),
-            };
-            file.write_all(&self.memory).map_err(temporary_file_error)?;
-            self.memory.clear();
+            self.spill()?;
         }
         self.memory.extend_from_slice(bytes);
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
@@ -84,7 +102,8 @@ pub fn whole_content(source: &mut dyn Source) -> io::Result<Bytes> {
     }
 }
 
-fn temporary_file_error(error: io::Error) -> io::Error {
-    let problem = format!("failed to write a temporary file: {error}; set TMPDIR to a directory with enough space");
+fn temporary_file_error(error: &io::Error, is_in_default_directory: bool) -> io::Error {
+    let advice = if is_in_default_directory { "; set TMPDIR to a directory with enough space" } else { "" };
+    let problem = format!("failed to write a temporary file: {error}{advice}");
     io::Error::new(error.kind(), problem)
 }

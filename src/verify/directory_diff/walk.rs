@@ -31,7 +31,9 @@ pub(super) fn walk(
     options: &DirectoryOptions<'_>,
 ) -> Result<Results, TooManyMembers> {
     options.progress.start_walking();
-    let timeline = Timeline::new(start.range, options.clues.now);
+    // No file of a copy is too new to compare, whatever the clock of its file server says.
+    let never = super::start::TimeRange { earliest: jiff::Timestamp::MAX, latest: jiff::Timestamp::MAX };
+    let timeline = Timeline::new(if options.is_copy { never } else { start.range }, options.clues.now);
     let mut walker = Walker {
         archive,
         alignment,

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use veritar_archive::{UnpackWarning, Unpacked, WarningCount};
+use veritar_archive::{RefusalReason, RefusedMember, UnpackWarning, Unpacked, WarningCount};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Finding, Location, counted, escaped_short, to_u64};
 use veritar_rule::Evaluation;
@@ -66,19 +66,33 @@ pub(super) fn refusals(unpacked: &Unpacked, policy: Policy) -> Vec<Finding> {
     }
     let unnamed = unpacked.refused_count.saturating_sub(to_u64(unpacked.refused.len()));
     if unnamed > 0 {
-        let message = format!("{} cannot be extracted either", counted(unnamed, "further member"));
+        let message = format!(
+            "{} cannot be extracted either; to list more, raise --limit findings-per-code=N",
+            counted(unnamed, "further member")
+        );
         findings.push(Finding::new(&code::EXTRACT_REFUSED, Location::whole(), message));
     }
-    if policy == Policy::Salvage {
-        for finding in &mut findings {
-            finding.fix = Some("If you need the content of a file, write it out with `veritar cat`.".to_owned());
-        }
-    }
-    findings
+    let leading_parents = |member: &RefusedMember| {
+        let components = member.path.split(|byte| *byte == b'/');
+        components.take_while(|name| member.reason == RefusalReason::Outside && matches!(*name, b".." | b".")).count()
+    };
+    let fix = match unpacked.refused.iter().map(leading_parents).max() {
+        Some(count @ 1..) => Some(format!(
+            "Add `--strip-components {count}` to remove the leading `../`, or `--salvage` to leave these members out."
+        )),
+        _ if policy == Policy::AllOrNothing => None,
+        _ => Some("If you need the content of a file, write it out with `veritar cat`.".to_owned()),
+    };
+    findings.into_iter().map(|finding| Finding { fix: fix.clone(), ..finding }).collect()
+}
+
+pub(super) fn as_error_if(is_strict: bool, warning: Finding) -> Finding {
+    if is_strict { warning.with_severity(Severity::Error) } else { warning }
 }
 
 pub(super) fn nothing_selected(options: &ExtractOptions) -> Finding {
     let message = match options.strip_components {
+        0 if options.members.globs() != (&[], &[]) => "--only and --exclude-member leave no member".to_owned(),
         0 => "no selected member can be extracted; devices need --keep-privileges".to_owned(),
         count => format!("no selected member has a path that is long enough for --strip-components {count}"),
     };
@@ -94,8 +108,16 @@ pub(super) fn warnings(unpacked: &Unpacked) -> impl Iterator<Item = Finding> {
         }
         let (code, problem) = describe(warning);
         let finding = Finding::new(code, Location::whole(), format!("{problem}: {subject}"));
-        // Users other than root expect to own what they extract.
-        if *warning == UnpackWarning::OwnerNeedsRoot { finding.with_severity(Severity::Info) } else { finding }
+        match warning {
+            // Users other than root expect to own what they extract.
+            UnpackWarning::OwnerNeedsRoot => finding.with_severity(Severity::Info),
+            UnpackWarning::OwnerRenumbered => {
+                let fix = "For files that programs on this machine use, extract again with `--owners name`. For a \
+                    container or an entire system, the numbers are right, and `--owners number` accepts them.";
+                Finding { fix: Some(fix.to_owned()), ..finding }
+            }
+            _ => finding,
+        }
     })
 }
 
@@ -114,6 +136,16 @@ fn describe(warning: &UnpackWarning) -> (&'static Code, String) {
         UnpackWarning::UnknownType => (&code::EXTRACT_LEFT_OUT, "sockets and unknown types were left out".to_owned()),
         UnpackWarning::Replaced => (&code::EXTRACT_LEFT_OUT, "the last copy of a repeated path was kept".to_owned()),
         UnpackWarning::OwnerNeedsRoot => metadata("only root can restore other owners"),
+        UnpackWarning::OwnerRenumbered => {
+            metadata("owners were restored by number, but their names have other numbers here")
+        }
+        UnpackWarning::OwnerUnknown => metadata("owners whose names are unknown here were restored by number"),
+        UnpackWarning::OwnerIgnored => metadata("the file system ignored the owner"),
+        UnpackWarning::ModeIgnored => metadata("the file system ignored the mode"),
+        UnpackWarning::TimeIgnored => metadata("the file system changed the modification time"),
+        UnpackWarning::DirectoryMerged => {
+            metadata("the file system merged directories whose names differ only in case")
+        }
         UnpackWarning::SetIdWithoutOwner => metadata("setuid and setgid bits were left out because the owner differs"),
         UnpackWarning::AclUnusable => {
             metadata("an access control list names an unknown user or group, or is not a valid POSIX list")

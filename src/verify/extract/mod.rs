@@ -10,6 +10,7 @@
 //! An archive stores the content of a file with several names only once. If that member is not selected but a later
 //! hard link is, the archive is read a second time.
 
+mod chain;
 mod findings;
 mod placement;
 #[cfg(feature = "parity")]
@@ -22,9 +23,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use veritar_archive::{Staging, TargetError, UnpackError};
+use veritar_archive::{OwnerSource, Staging, TargetError, UnpackError};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Charset, Finding, SecretProvider, escaped_path};
+use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use crate::archive::Archive;
@@ -38,7 +40,7 @@ use crate::settle::ComparedRecords;
 use crate::severity_overrides::SeverityOverrides;
 use crate::verification::{VerifyOptions, read_inside, verify};
 use placement::{DamagedFiles, Originals, Placement};
-use sink::Tree;
+use sink::{Destination, Tree};
 
 pub(crate) use findings::relevant_rule_findings;
 #[cfg(feature = "parity")]
@@ -57,6 +59,18 @@ pub struct ExtractOptions {
     /// The members to extract, or all if this is empty. The path of a directory selects everything below it. A path may
     /// also be a glob pattern, as for [`PathFilter`].
     pub paths: Vec<Vec<u8>>,
+    /// Narrows the selection by patterns.
+    pub members: PathFilter,
+    /// Whether any difference between the archive and the extracted files is an error, such as another owner.
+    pub strict: bool,
+    #[doc(hidden)]
+    pub owners: Option<OwnerSource>,
+    /// The incremental archives that follow the extracted one, oldest first.
+    #[doc(hidden)]
+    pub increments: Vec<ArchivePath>,
+    /// Whether the other members of intact archives are published if some are refused or missing.
+    #[doc(hidden)]
+    pub keeps_going: bool,
     /// The number of components to remove from the start of each path. As with tar, a leading `./` counts as one.
     pub strip_components: usize,
     /// Whether to restore devices, setuid and setgid bits, and file capabilities.
@@ -81,6 +95,11 @@ impl Default for ExtractOptions {
         Self {
             read: ReadOptions { archive_hashes: HashAlgorithms::default(), ..ReadOptions::default() },
             paths: Vec::new(),
+            members: PathFilter::default(),
+            strict: false,
+            owners: None,
+            increments: Vec::new(),
+            keeps_going: false,
             strip_components: 0,
             keep_privileges: false,
             checked_content: PathFilter::default(),
@@ -103,7 +122,7 @@ pub struct Extraction {
     /// that was selected has been extracted. It does not say that the backup is complete, because no product's rules
     /// are applied.
     pub outcome: Outcome,
-    /// The outcomes of the archives around an inner archive, outermost first.
+    /// The outcomes of the archives around an inner archive, outermost first, or of the increments of a chain.
     #[doc(hidden)]
     pub outer: Vec<Verification>,
     contents: Contents,
@@ -235,13 +254,16 @@ pub fn extract_into(
     options: &ExtractOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Extraction, ExtractError> {
-    ExtractionJob { staging, options, policy: Policy::AllOrNothing, damaged: None }.run(input, secrets)
+    let policy = if options.keeps_going { Policy::KeepGoing } else { Policy::AllOrNothing };
+    ExtractionJob { staging, options, policy, damaged: None }.run(input, secrets)
 }
 
 /// Says what an error means for the other members.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Policy {
     AllOrNothing,
+    /// Whatever could be written is published, if the archive is intact.
+    KeepGoing,
     /// Whatever could be read and written is published.
     Salvage,
 }
@@ -275,7 +297,7 @@ impl<'a> ExtractionJob<'a> {
         ArchiveInput { archive, again }: ArchiveInput<'_>,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Pass<'a>, ExtractError> {
-        let mut pass = self.read(archive, again, Originals::default(), secrets)?;
+        let mut pass = self.read_chain(archive, again, Originals::default(), secrets)?;
         let Some(open) = again else { return Ok(pass) };
         for _ in 1..MAX_PASSES {
             let Some(Tree { unpacker, placement, .. }) = pass.tree.take_if(|tree| tree.placement.lacks_originals())
@@ -284,7 +306,35 @@ impl<'a> ExtractionJob<'a> {
             };
             // The writers must have stopped before their files are removed.
             drop(unpacker);
-            pass = self.read(open(), again, placement.into_originals(), secrets)?;
+            pass = self.read_chain(open(), again, placement.into_originals(), secrets)?;
+        }
+        Ok(pass)
+    }
+
+    /// Reads the increments from the newest to the oldest, if there are any, and then `archive`.
+    fn read_chain(
+        &self,
+        archive: Archive,
+        again: Option<&dyn Fn() -> Archive>,
+        originals: Originals,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<Pass<'a>, ExtractError> {
+        let mut destination =
+            Destination::New(Box::new(Placement::new(self.staging, self.options, originals, self.damaged)));
+        let mut increments = Vec::new();
+        for path in self.options.increments.iter().rev() {
+            let pass = self.read(Archive::of(path), None, destination, secrets)?;
+            let Some(tree) = pass.tree else { return Ok(pass) };
+            destination = Destination::Begun(Box::new(tree));
+            increments.extend(pass.extraction.verifications());
+        }
+
+        let mut pass = self.read(archive, again, destination, secrets)?;
+        if !increments.is_empty() {
+            let findings = &mut pass.extraction.outcome.findings;
+            findings.extend(increments.iter().flat_map(|increment| increment.findings.clone()));
+            findings.retain(|finding| finding.code != &code::TAR_INCREMENTAL);
+            pass.extraction.outer = increments;
         }
         Ok(pass)
     }
@@ -294,22 +344,21 @@ impl<'a> ExtractionJob<'a> {
         &self,
         archive: Archive,
         again: Option<&dyn Fn() -> Archive>,
-        originals: Originals,
+        destination: Destination<'a>,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Pass<'a>, ExtractError> {
         let (inside, options) = (&self.options.inside, self.verify_options());
-        let placement = Placement::new(self.staging, self.options, originals, self.damaged);
         // `read_inside` compares the parts of an outer archive itself.
         let is_compared_later = !inside.is_empty() && archive.split.is_some();
         let volumes =
             if is_compared_later { ComparedRecords::default() } else { archive.compare_volumes(&options.read)? };
         let mut written = Ok(None);
         let mut outer = read_inside(archive, inside, &options, secrets, |archive, secrets| {
-            let (read, tree) = sink::read(archive, placement, &options, secrets)?;
+            let (read, tree) = sink::read(archive, self, destination, &options, secrets)?;
             written = tree;
             Ok(read)
         })?;
-        let tree = written?;
+        let mut tree = written?;
 
         let is_innermost_trusted = outer.len() > inside.len();
         if let Some(outermost) = outer.first_mut() {
@@ -325,6 +374,13 @@ impl<'a> ExtractionJob<'a> {
         let Some(Verification { mut outcome, contents, .. }) = outer.pop() else {
             unreachable!("the outermost archive always has an outcome")
         };
+        if let Some(abandoned) = tree.take_if(|tree| tree.is_abandoned && is_innermost_trusted) {
+            // The archive was not read to its end, so nothing can be said about it.
+            outcome.findings = findings::refusals(&abandoned.unpacker.finish()?, self.policy);
+        }
+        if let Some(chain) = tree.as_mut().and_then(|tree| tree.placement.chain.as_mut()) {
+            chain.end_archive(&outcome.source);
+        }
         // An inner archive is no better than the archives around it.
         outcome.findings.splice(..0, outer.iter().flat_map(|outer| errors(outer)).cloned());
         outcome.judge(&options);
@@ -372,7 +428,7 @@ impl<'a> ExtractionJob<'a> {
 
     /// Completes the tree, and makes it the target unless a selected member is missing from it.
     fn publish(&self, tree: Tree<'_>, mut extraction: Extraction) -> Result<Extraction, ExtractError> {
-        let Tree { unpacker, placement, mut counts, originals } = tree;
+        let Tree { unpacker, placement, mut counts, originals, .. } = tree;
         let mut unpacked = unpacker.finish()?;
         counts.files = counts.files.saturating_sub(unpacked.unwritten_files);
         // An original that was not selected has been counted as a file, and its first hard link takes its place.
@@ -386,15 +442,24 @@ impl<'a> ExtractionJob<'a> {
         if counts.entries == 0 && errors.is_empty() {
             errors.push(findings::nothing_selected(self.options));
         }
-        let is_acceptable = errors.is_empty() || (self.policy == Policy::Salvage && counts.entries > 0);
+        let differences = |unpacked: &_| {
+            let warnings = findings::warnings(unpacked).chain(placement.warnings());
+            let graded = warnings.map(|warning| findings::as_error_if(self.options.strict, warning));
+            graded.chain(placement.chain_findings()).collect::<Vec<_>>()
+        };
+        let mut fatal_differences = differences(&unpacked);
+        fatal_differences.retain(|finding| finding.severity == Severity::Error);
+        let is_complete = errors.is_empty() && fatal_differences.is_empty();
+        let is_acceptable = is_complete || (self.policy != Policy::AllOrNothing && counts.entries > 0);
         findings::add_all(outcome, errors);
         if !is_acceptable {
+            findings::add_all(outcome, fatal_differences);
             return Ok(extraction);
         }
 
         self.check_stop()?;
         self.staging.publish(&mut unpacked).map_err(|error| ExtractError::writing(self.staging.target(), error))?;
-        findings::add_all(outcome, findings::warnings(&unpacked).chain(placement.warnings()));
+        findings::add_all(outcome, differences(&unpacked));
         extraction.extracted = Some(counts);
         Ok(extraction)
     }

@@ -7,6 +7,7 @@ use veritar_archive::Staging;
 use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, counted, escaped_short, normalized};
 
 use super::ExtractOptions;
+use super::chain::Chain;
 use super::selection::Selection;
 
 /// The memory that is charged for a remembered path, in addition to its length.
@@ -14,7 +15,10 @@ const PATH_BYTES: usize = 96;
 
 /// The members that are not selected, but whose content a selected hard link needs. Each has a number.
 #[derive(Default)]
-pub(super) struct Originals(HashMap<Vec<u8>, usize>);
+pub(super) struct Originals(HashMap<MemberKey, usize>);
+
+/// The age of an archive in its chain, and the normalised path of a member in it.
+type MemberKey = (usize, Vec<u8>);
 
 /// The damaged files of a salvaged archive, which are kept apart from the others.
 pub(super) struct DamagedFiles {
@@ -37,9 +41,10 @@ pub(super) struct Placement<'a> {
     pub(super) staging: &'a Staging,
     pub(super) options: &'a ExtractOptions,
     selection: Selection,
+    pub(super) chain: Option<Chain>,
     originals: Originals,
     /// The originals that this pass has missed, and the first hard link that needed one.
-    missed_originals: HashSet<Vec<u8>>,
+    missed_originals: HashSet<MemberKey>,
     first_incomplete_link: Option<Finding>,
     pub(super) damaged: Option<&'a DamagedFiles>,
     /// The paths of the hard links to damaged files.
@@ -60,7 +65,8 @@ impl<'a> Placement<'a> {
         Self {
             staging,
             options,
-            selection: Selection::new(&options.paths),
+            selection: Selection::new(&options.paths, options.members.clone()),
+            chain: (!options.increments.is_empty()).then(Chain::default),
             originals,
             missed_originals: HashSet::new(),
             first_incomplete_link: None,
@@ -73,14 +79,16 @@ impl<'a> Placement<'a> {
 
     /// Returns the place of the next member, or `None` if it is not written.
     pub(super) fn place(&mut self, entry: &Entry<'_>) -> Option<Destination> {
-        let is_requested = self.selection.add_member(&normalized(&self.decoded(entry.path)));
+        let path =
+            self.chain.as_mut().map_or(Some(Cow::Borrowed(entry.path)), |chain| chain.add(entry).map(Cow::Owned));
+        let requested = path.filter(|path| self.selection.add_member(&normalized(&self.decoded(path))));
         if entry.kind == EntryKind::Hardlink && self.is_damaged(entry.link) {
             self.new_bytes += PATH_BYTES + entry.path.len();
             self.damaged_links.insert(normalized(entry.path).into_owned());
         }
 
-        let in_tree = if is_requested { self.place_in_tree(entry.path) } else { None };
-        if is_requested && in_tree.is_none() && entry.kind != EntryKind::Directory {
+        let in_tree = requested.as_ref().and_then(|path| self.place_in_tree(path));
+        if requested.is_some() && in_tree.is_none() && entry.kind != EntryKind::Directory {
             self.stripped_members += 1;
         }
         let is_in_tree = in_tree.is_some();
@@ -94,17 +102,29 @@ impl<'a> Placement<'a> {
 
     /// Returns the place that an unselected directory has if selected members lie below it.
     pub(super) fn place_as_parent(&self, entry: &Entry<'_>) -> Option<Vec<u8>> {
-        if entry.kind == EntryKind::Directory { self.place_in_tree(entry.path) } else { None }
+        if entry.kind == EntryKind::Directory { self.place_in_tree(&self.final_path(entry.path)?) } else { None }
+    }
+
+    fn final_path<'p>(&self, stored: &'p [u8]) -> Option<Cow<'p, [u8]>> {
+        self.chain.as_ref().map_or(Some(Cow::Borrowed(stored)), |chain| chain.final_path(stored).map(Cow::Owned))
+    }
+
+    fn is_selected(&self, path: &[u8]) -> bool {
+        self.selection.contains(&normalized(&self.decoded(path)))
+    }
+
+    fn key(&self, stored: &[u8]) -> MemberKey {
+        (self.chain.as_ref().map_or(0, |chain| chain.age), normalized(stored).into_owned())
     }
 
     /// Returns the place of the member that the hard link `entry` refers to.
     fn find_original(&mut self, entry: &Entry<'_>) -> Option<Vec<u8>> {
-        let is_requested = self.selection.contains(&normalized(&self.decoded(entry.link)));
-        let in_tree = if is_requested { self.place_in_tree(entry.link) } else { None };
+        let requested = self.final_path(entry.link).filter(|path| self.is_selected(path));
+        let in_tree = requested.and_then(|path| self.place_in_tree(&path));
         let place = in_tree.or_else(|| self.place_of_original(entry.link));
         if place.is_none() {
             self.new_bytes += PATH_BYTES + entry.link.len();
-            self.missed_originals.insert(normalized(entry.link).into_owned());
+            self.missed_originals.insert(self.key(entry.link));
             self.first_incomplete_link.get_or_insert_with(|| {
                 let message = format!("it is a hard link to {}, which is not extracted", escaped_short(entry.link));
                 Finding::new(
@@ -128,7 +148,7 @@ impl<'a> Placement<'a> {
     }
 
     fn place_of_original(&self, stored: &[u8]) -> Option<Vec<u8>> {
-        self.originals.0.get(&*normalized(stored)).copied().map(Staging::path_outside_tree)
+        self.originals.0.get(&self.key(stored)).map(|number| self.staging.path_outside_tree(*number))
     }
 
     fn is_damaged(&self, stored: &[u8]) -> bool {
@@ -148,6 +168,7 @@ impl<'a> Placement<'a> {
 
     pub(super) fn take_new_bytes(&mut self) -> usize {
         std::mem::take(&mut self.new_bytes)
+            + self.chain.as_mut().map_or(0, |chain| std::mem::take(&mut chain.new_bytes))
     }
 
     /// Whether a selected hard link could not be created, because its original had been skipped.
@@ -164,6 +185,14 @@ impl<'a> Placement<'a> {
     /// Reports what was requested but not placed.
     pub(super) fn errors(&self) -> impl Iterator<Item = Finding> {
         self.selection.errors().chain(self.first_incomplete_link.clone())
+    }
+
+    pub(super) fn chain_findings(&self) -> impl Iterator<Item = Finding> {
+        self.chain.iter().flat_map(|chain| chain.findings(|path| self.is_selected(path))).map(|finding| {
+            let severity = self.options.severities.without_errors().get(finding.code).unwrap_or(finding.severity);
+            let is_doubt = finding.code == &code::EXTRACT_CHAIN_DOUBTFUL;
+            super::findings::as_error_if(self.options.strict && is_doubt, finding.with_severity(severity))
+        })
     }
 
     pub(super) fn warnings(&self) -> Option<Finding> {

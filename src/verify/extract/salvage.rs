@@ -104,7 +104,10 @@ pub fn extract_salvaged(
     read.limits.path_bytes_warn = read.limits.path_bytes;
     let request = RepairRequest { archive, volumes, records, expected, options: &read, keeps_layers: false, progress };
     let temporary_files = Cell::new(0);
-    let create = || TemporaryFile::create(staging.temporary_path(temporary_files.replace(temporary_files.get() + 1)));
+    let create = || {
+        let number = temporary_files.replace(temporary_files.get() + 1);
+        TemporaryFile::create(staging.path().join(format!("temporary-{number}")))
+    };
     let repair = repair(&request, secrets, &create).map_err(|error| match error {
         RepairError::Read(error) => error.into(),
         RepairError::Write(error) => write_error(error),
@@ -122,7 +125,13 @@ pub fn extract_salvaged(
         || Archive::of_volumes(std::iter::once(archive).chain(volumes).map(Archive::of_file).collect(), &read);
     let mut run = |open: &dyn Fn() -> Archive| job.run(ArchiveInput { archive: open(), again: Some(open) }, secrets);
 
+    let is_inside_layer = |error: &Finding| {
+        error.location.depth.0 > 0
+            && [&code::SOURCE_UNRECOGNISED, &code::SOURCE_NO_ARCHIVE, &code::WRAPPER_UNSUPPORTED].contains(&error.code)
+    };
+    let has_unknown_content = volumes.is_empty() && matches!(&*repair.damage, [only] if is_inside_layer(only));
     let result = match repair.result {
+        Repaired::Nothing if has_unknown_content => Salvaged::Unchanged(Box::new(run(&|| original(&repair.old_file))?)),
         Repaired::Nothing | Repaired::CannotEncrypt => Salvaged::Nothing,
         Repaired::Limited(limit) => Salvaged::Limited(limit),
         Repaired::Intact { .. } if !volumes.is_empty() => Salvaged::Unchanged(Box::new(run(&all_volumes)?)),

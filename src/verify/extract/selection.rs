@@ -14,6 +14,7 @@ const MAX_SUGGESTED_PATHS: usize = 8;
 const MAX_SUGGESTIONS: usize = 3;
 
 pub(super) struct Selection {
+    filter: PathFilter,
     requests: Vec<RequestedPath>,
     /// The indexes of the requests for each literal path. A script may pass thousands of paths.
     literals: HashMap<Vec<u8>, Vec<usize>>,
@@ -28,8 +29,8 @@ struct RequestedPath {
 }
 
 impl Selection {
-    pub(super) fn new(paths: &[Vec<u8>]) -> Self {
-        let mut selection = Self { requests: Vec::new(), literals: HashMap::new(), patterns: Vec::new() };
+    pub(super) fn new(paths: &[Vec<u8>], filter: PathFilter) -> Self {
+        let mut selection = Self { filter, requests: Vec::new(), literals: HashMap::new(), patterns: Vec::new() };
         for (index, typed) in paths.iter().enumerate() {
             // A path may have been copied from a listing, which escapes unusual characters.
             for spelling in std::iter::once(typed.clone()).chain(unescaped(typed)) {
@@ -44,13 +45,13 @@ impl Selection {
 
     /// Whether the member with the normalised `path` is selected.
     pub(super) fn contains(&self, path: &[u8]) -> bool {
-        self.requests.is_empty() || !self.matching_requests(path).is_empty()
+        self.filter.matches(path) && (self.requests.is_empty() || !self.matching_requests(path).is_empty())
     }
 
     /// Like [`Self::contains`], but also records that the archive has this member.
     pub(super) fn add_member(&mut self, path: &[u8]) -> bool {
         if self.requests.is_empty() {
-            return true;
+            return self.filter.matches(path);
         }
         let matching = self.matching_requests(path);
         for index in &matching {
@@ -61,7 +62,7 @@ impl Selection {
                 similar.consider(path);
             }
         }
-        !matching.is_empty()
+        !matching.is_empty() && self.filter.matches(path)
     }
 
     fn matching_requests(&self, path: &[u8]) -> Vec<usize> {

@@ -5,15 +5,15 @@ use std::sync::atomic::Ordering;
 
 use veritar_archive::{FileName, MemberAction, MetadataPolicy, Segment, Sink, UnpackError, UnpackOptions, Unpacker};
 use veritar_core::{Entry, KnownSecrets, SecretProvider, to_u64};
-use veritar_io::Chunk;
+use veritar_io::{Chunk, Scratch};
 
-use super::ExtractError;
 use super::placement::Placement;
+use super::{ExtractError, ExtractionJob, Policy};
 use crate::archive::Archive;
 use crate::conclusion::ReadArchive;
 use crate::error::Error;
 use crate::outcome::MemberCounts;
-use crate::reader::{ArchiveReader, GzipDecoding};
+use crate::reader::ArchiveReader;
 use crate::verification::{VerifyOptions, new_verifier};
 use crate::verifier::Verifier;
 
@@ -27,6 +27,15 @@ pub(super) struct Tree<'a> {
     pub(super) counts: MemberCounts,
     /// The number of counted members that were written only for the sake of hard links.
     pub(super) originals: u64,
+    /// Whether reading has stopped early, because the target cannot hold a member.
+    pub(super) is_abandoned: bool,
+}
+
+/// The tree that the members of an archive go into.
+pub(super) enum Destination<'a> {
+    New(Box<Placement<'a>>),
+    /// The newer archives of a chain have begun this tree.
+    Begun(Box<Tree<'a>>),
 }
 
 /// The tree if the archive was read to its end and is not forged, or the error that stopped the writing.
@@ -35,13 +44,19 @@ pub(super) type Written<'a> = Result<Option<Tree<'a>>, ExtractError>;
 impl<'a> Tree<'a> {
     pub(super) fn new(placement: Placement<'a>, metadata: MetadataPolicy) -> Result<Self, UnpackError> {
         let read = &placement.options.read;
-        let options = UnpackOptions { limits: &read.limits, threads: read.threads, metadata, makes_holes: false };
+        let options = UnpackOptions {
+            limits: &read.limits,
+            threads: read.threads,
+            metadata,
+            owners: placement.options.owners,
+            makes_holes: false,
+        };
         let mut unpacker = placement.staging.unpacker(options)?;
         if let Some(damaged) = placement.damaged.filter(|damaged| !damaged.paths.is_empty()) {
             // These files lack the directories whose modes protected them.
             unpacker.reserve_directory(&placement.staging.path_in_tree(&damaged.directory), 0o700)?;
         }
-        Ok(Self { unpacker, placement, counts: MemberCounts::default(), originals: 0 })
+        Ok(Self { unpacker, placement, counts: MemberCounts::default(), originals: 0, is_abandoned: false })
     }
 
     /// Begins to write `entry`. Returns false if it is not selected, or is refused.
@@ -81,10 +96,11 @@ pub(super) fn name_of_single_file(archive_name: Option<&str>) -> Option<&[u8]> {
     (!matches!(name, b"" | b"." | b"..")).then_some(name)
 }
 
-/// Reads `archive`, and writes the members that `placement` selects.
+/// Reads `archive`, and writes the selected members.
 pub(super) fn read<'a>(
     archive: Archive,
-    placement: Placement<'a>,
+    job: &ExtractionJob<'a>,
+    destination: Destination<'a>,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<(ReadArchive, Written<'a>), Error> {
@@ -103,15 +119,20 @@ pub(super) fn read<'a>(
     // Writing a hole costs nothing, so its size needs no limit.
     let mut read_options = options.read.clone();
     read_options.limits.hole_bytes = u64::MAX;
-    let reader = ArchiveReader::open_for(archive, &read_options, secrets, GzipDecoding::Parallel)?;
+    let zip_copy = Scratch::in_directory(job.staging.path());
+    let reader = ArchiveReader::open_to_restore(archive, &read_options, secrets, Some(zip_copy))?;
 
-    let metadata = match (reader.is_single_file(), placement.options.keep_privileges) {
+    let metadata = match (reader.is_single_file(), job.options.keep_privileges) {
         // A dump has no owner, mode or time of its own, and it usually contains private data.
         (true, _) => MetadataPolicy::Private,
         (false, true) => MetadataPolicy::Privileged,
         (false, false) => MetadataPolicy::Unprivileged,
     };
-    let mut tree = match Tree::new(placement, metadata) {
+    let tree = match destination {
+        Destination::New(placement) => Tree::new(*placement, metadata),
+        Destination::Begun(tree) => Ok(*tree),
+    };
+    let mut tree = match tree {
         Ok(tree) => tree,
         Err(error) => return Ok((read, Err(error.into()))),
     };
@@ -125,6 +146,8 @@ pub(super) fn read<'a>(
         verifier: new_verifier(&reader, options, &mut no_secrets),
         is_single_file: reader.is_single_file(),
         single_file_name: name_of_single_file(read.file_name.as_deref()),
+        policy: job.policy,
+        has_unknown_content: reader.has_unknown_content(),
         tar_type: None,
         is_written: false,
         is_checked: false,
@@ -134,7 +157,7 @@ pub(super) fn read<'a>(
     (read.read_outcome, read.verified) = walked.settle().into_parts();
 
     let is_complete = read.verified.is_some() && read.read_outcome.is_complete();
-    Ok((read, error.map_or(Ok(is_complete.then_some(tree)), Err)))
+    Ok((read, error.map_or(Ok((is_complete || tree.is_abandoned).then_some(tree)), Err)))
 }
 
 struct Extractor<'r, 'a> {
@@ -142,6 +165,8 @@ struct Extractor<'r, 'a> {
     /// Receives the error that stopped the extraction.
     error: &'r mut Option<ExtractError>,
     verifier: Verifier<'r>,
+    policy: Policy,
+    has_unknown_content: bool,
     is_single_file: bool,
     single_file_name: Option<&'r [u8]>,
     /// The typeflag of the current member, if the archive is a tar.
@@ -156,8 +181,9 @@ struct Extractor<'r, 'a> {
 
 impl Extractor<'_, '_> {
     fn stop_on_error(&mut self, result: Result<(), ExtractError>) -> ControlFlow<()> {
-        *self.error = result.err();
-        if self.error.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        *self.error = self.error.take().or(result.err());
+        self.tree.is_abandoned = self.policy == Policy::AllOrNothing && self.tree.unpacker.has_unfit_member();
+        if self.error.is_some() || self.tree.is_abandoned { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
     fn count_content(&mut self, bytes: u64) {
@@ -183,7 +209,7 @@ impl Sink for Extractor<'_, '_> {
             return MemberAction::Stop;
         }
 
-        self.is_checked = self.is_written;
+        self.is_checked = self.is_written && !self.has_unknown_content;
         // The content of a directory in an incremental archive is a listing, which is not written.
         self.is_written &= entry.kind.is_file();
         if self.is_checked {
@@ -202,6 +228,12 @@ impl Sink for Extractor<'_, '_> {
 
     fn directory_listing(&mut self, bytes: &[u8]) {
         self.verifier.directory_listing(bytes);
+        if let Some(chain) = &mut self.tree.placement.chain {
+            chain.add_listing(bytes);
+            let held = self.tree.unpacker.hold(self.tree.placement.take_new_bytes());
+            // The next event stops the walk.
+            let _ = self.stop_on_error(held.map_err(ExtractError::from));
+        }
     }
 
     fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {

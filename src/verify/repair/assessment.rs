@@ -59,7 +59,7 @@ pub struct SalvageAssessment {
     pub(super) has_gap_at_end: bool,
     /// Whether an earlier repair wrote the archive, so that its checksums prove nothing.
     pub(super) was_salvaged: bool,
-    /// `Tar`, `Cpio` or `File`. `None` if the content is of an unknown kind.
+    /// `Tar`, `Cpio`, `Zip` or `File`. `None` if the content is of an unknown kind.
     pub(super) format: Option<Format>,
     /// The expected members that were not found.
     pub(super) missing: Vec<Vec<u8>>,
@@ -125,7 +125,7 @@ pub fn assess_members(
             !was_salvaged && outcome.layers.iter().all(|part| part.integrity == Integrity::Verified),
         ),
     };
-    let conditions = evidence.conditions();
+    let conditions = if summary.format == Format::Zip { evidence.conditions_in_zip() } else { evidence.conditions() };
     let mut members = Vec::new();
     for (facts, condition) in survey.members.into_iter().zip(conditions) {
         members.push(AssessedMember { condition, facts, renaming: Renaming::default() });

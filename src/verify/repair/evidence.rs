@@ -54,6 +54,31 @@ impl ArchiveEvidence<'_> {
         conditions.collect()
     }
 
+    /// Returns the condition of each member of a zip file, where a complete member has matched its own CRC-32. Only
+    /// the central directory confirms its name, and that it does not come from an inner zip file.
+    pub(super) fn conditions_in_zip(&self) -> Vec<Condition> {
+        let mut is_after_gap = false;
+        let condition = |member: &MemberFacts| {
+            is_after_gap |= member.has_gap_before;
+            let is_own = !member.differs_from_directory && (self.has_regular_end || !is_after_gap);
+            with_comparison(if member.is_complete { Condition::proved_if(is_own) } else { Condition::Damaged }, member)
+        };
+        self.members.iter().map(condition).collect()
+    }
+
+    /// Whether the checksum of a layer ends with a regular end of a tar after `member`. Whatever follows is then left
+    /// over from an older file.
+    fn ends_proved_archive(&self, member: &MemberFacts) -> bool {
+        [BLOCK, TAR_RECORD_BYTES].into_iter().any(|unit| {
+            let end = (member.content.end + 2 * BLOCK).next_multiple_of(unit);
+            let is_proved = |range| self.proof.condition(&range) == Condition::Proved;
+            let marker = self.input.get(to_usize(member.content.end)..to_usize(end));
+            marker.is_some_and(|marker| marker.iter().all(|byte| *byte == 0))
+                && is_proved(member.start..end)
+                && (!is_proved(end..end + 1) || self.proof.has_gap(&(end..end + 1)))
+        })
+    }
+
     /// Whether non-zero padding is a sign of damage in this archive. Some old programs fill the padding with stale
     /// buffer contents. If most members have such padding, it comes from the writer and not from damage.
     fn is_padding_reliable(&self) -> bool {
@@ -124,6 +149,7 @@ impl ArchiveEvidence<'_> {
         let ends_where_expected = has_padding && !ends_with_zero;
         match member.follower {
             Follower::Nothing | Follower::Header => Condition::Proved,
+            _ if self.is_tar && self.ends_proved_archive(member) => Condition::Proved,
             // Zeros follow the member. They have not overwritten its end if its last byte is not zero. In a cpio
             // archive, this case means that a valid trailer follows.
             Follower::Zeros if !self.is_tar || !ends_with_zero => Condition::Proved,

@@ -1,7 +1,7 @@
 //! Writes the salvaged members into a new tar, which any program can extract.
 //!
 //! Members of a tar are copied with their headers. A member gets a new header if it is truncated, is renamed, or comes
-//! from a cpio archive.
+//! from a cpio or zip archive.
 //!
 //! The walk reports each range of the damaged archive as a *segment*, such as a header or the content of a member. An
 //! *extension header* precedes the main header and holds what does not fit into it. A *global* pax header applies to
@@ -14,8 +14,8 @@ use veritar_archive::tar::write::{write_salvage_mark, write_sparse_header};
 use veritar_archive::tar::{RawHeader, Region};
 use veritar_archive::{MemberAction, SQL_HEAD_BYTES, Segment, SingleFile, Sink, TarWriter};
 use veritar_core::code::Severity;
-use veritar_core::{Condition, Entry, EntryKind, Finding};
-use veritar_envelope::SalvagedArchive;
+use veritar_core::{Condition, Entry, EntryKind, Finding, known_size};
+use veritar_envelope::{Format, SalvagedArchive};
 use veritar_io::{Chunk, Scratch};
 
 use super::assessment::{AssessedMember, Certainty, SalvageAssessment};
@@ -85,6 +85,7 @@ pub fn write_salvaged_tar(
 
     let mut tar = NewTar {
         input,
+        is_from_zip: assessment.format == Some(Format::Zip),
         assessed: assessment.members.iter(),
         out: TarWriter::new(out),
         error: None,
@@ -140,6 +141,7 @@ fn single_file(archive: &SalvagedArchive, assessment: &SalvageAssessment) -> Vec
 struct NewTar<'a> {
     /// The damaged archive.
     input: &'a [u8],
+    is_from_zip: bool,
     /// The assessments of the current member and of those after it.
     assessed: std::slice::Iter<'a, AssessedMember>,
     out: TarWriter<&'a mut dyn Write>,
@@ -297,6 +299,16 @@ impl Sink for NewTar<'_> {
         };
         if assessed.facts.has_gap_before {
             self.add_gap();
+        }
+
+        if self.is_from_zip {
+            // The segments have counted compressed bytes. A damaged link is kept as a file, so that it is set aside.
+            member.size = member.copy.as_ref().map_or(0, Scratch::bytes);
+            member.entry.size = known_size(member.entry.size).unwrap_or(member.size);
+            if !is_complete && member.entry.kind == EntryKind::Symlink {
+                member.entry.kind = EntryKind::File;
+                member.link.clear();
+            }
         }
 
         let is_renamed = assessed.renaming.path.is_some() || assessed.renaming.link.is_some();

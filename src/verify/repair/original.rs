@@ -8,8 +8,7 @@
 use std::io::{Cursor, Read, Write as _};
 
 use bytes::Bytes;
-use veritar_core::code::OnError;
-use veritar_core::code::{self, Code};
+use veritar_core::code::{self, Code, OnError};
 use veritar_core::{Depth, Finding, Limits, Location, to_u64, to_usize};
 use veritar_envelope::{
     Alteration, Integrity, Proof, Salvaged, Undone, end_of_intact_data, is_foreign_text, message_key, undo_line_feeds,
@@ -251,5 +250,5 @@ fn is_clean(check: &ArchiveCheck) -> bool {
 /// members may be compressed.
 fn is_covered_by_checksums(check: &ArchiveCheck) -> bool {
     let mut layers_around_archive = check.outcome.layers.iter().filter(|layer| layer.depth < check.outcome.depth);
-    layers_around_archive.any(|layer| layer.integrity == Integrity::Verified)
+    check.is_zip() || layers_around_archive.any(|layer| layer.integrity == Integrity::Verified)
 }

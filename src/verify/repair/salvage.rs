@@ -15,7 +15,7 @@ use super::{
 };
 use crate::archive::Archive;
 use crate::options::ReadOptions;
-use crate::reader::{ArchiveReader, ZIP_NOT_SALVAGED};
+use crate::reader::ArchiveReader;
 use crate::salvaging::salvage_context;
 
 /// The number of bytes at the start of a file that are enough to detect its format.
@@ -29,8 +29,9 @@ const WRITE_BUFFER_BYTES: usize = 1 << 20;
 impl<F: NewFile> RepairJob<'_, F> {
     /// Salvages the archive, unless it turns out to be intact or to have no readable content.
     pub(super) fn salvage(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
-        if check.is_zip() {
-            return self.leave_zip(check);
+        if check.is_zip() && check.is_readable() && !self.has_changed {
+            self.add_content_errors()?;
+            return Ok(Repaired::Intact { is_checked: true });
         }
         let is_every_byte_valid = check.is_readable() && check.unexplained_bytes().next().is_none();
         let seems_intact = check.is_verified() && is_every_byte_valid;
@@ -74,7 +75,7 @@ impl<F: NewFile> RepairJob<'_, F> {
             });
         }
         let is_worth_keeping = assessment.has_members() || self.is_plausible_content(&archive);
-        if !is_worth_keeping {
+        if !is_worth_keeping || (assessment.format == Some(Format::Zip) && !self.explain_zip(&assessment)) {
             return Ok(Repaired::Nothing);
         }
 
@@ -89,14 +90,24 @@ impl<F: NewFile> RepairJob<'_, F> {
         self.write_new_archive(archive, assessment, &options)
     }
 
-    /// Returns the result for a zip archive, whose members cannot be salvaged.
-    fn leave_zip(&mut self, check: &ArchiveCheck) -> Result<Repaired<F>, RepairError> {
-        if check.is_readable() && !self.has_changed {
-            self.add_content_errors()?;
-            return Ok(Repaired::Intact { is_checked: true });
+    /// Explains what a tar of the members of a zip file lacks. Returns false if none could be decoded at all.
+    fn explain_zip(&mut self, assessment: &SalvageAssessment) -> bool {
+        let has_damage = |code| self.damage.iter().any(|finding| finding.code == code);
+        if has_damage(&code::ZIP_UNSUPPORTED) {
+            self.notes.push("some members are encrypted or use another method; extract those with 7-Zip".to_owned());
+            if !assessment.members.iter().any(|member| member.facts.kind.is_file() && member.facts.is_complete) {
+                return false;
+            }
         }
-        self.notes.push(ZIP_NOT_SALVAGED.to_owned());
-        Ok(Repaired::Nothing)
+        if assessment.has_gap_at_end || has_damage(&code::ZIP_DIRECTORY) {
+            let note = "a member whose entry in the zip directory is lost gets a private mode, and such a symbolic link \
+                becomes a file";
+            self.notes.push(note.to_owned());
+        }
+        if self.request.keeps_layers {
+            self.notes.push("the new archive is a tar, and not a zip file".to_owned());
+        }
+        true
     }
 
     /// Adds the errors that only the checks of dumps and databases find. Returns whether there are any.

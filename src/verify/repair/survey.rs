@@ -78,6 +78,8 @@ pub(super) struct MemberFacts {
     pub(super) is_in_compressed_part: bool,
     pub(super) has_gap_before: bool,
     pub(super) has_wrong_checksum: bool,
+    /// Whether the central directory of a zip file describes the member differently, or not at all.
+    pub(super) differs_from_directory: bool,
     pub(super) has_data_in_padding: bool,
     pub(super) follower: Follower,
     pub(super) comparison: ListComparison,
@@ -207,6 +209,7 @@ impl Sink for Survey<'_> {
             is_in_compressed_part: self.is_in_compressed_part,
             has_gap_before: std::mem::take(&mut self.has_gap) || has_layer_gap,
             has_wrong_checksum: false,
+            differs_from_directory: false,
             has_data_in_padding: false,
             follower: Follower::Nothing,
             comparison: comparison.unwrap_or(ListComparison::Unlisted),
@@ -248,6 +251,11 @@ impl Sink for Survey<'_> {
         self.has_gap |= POSSIBLE_LOSS.contains(&finding.code) && !is_trailing_text(finding, self.input);
         if [&code::TAR_HEADER, &code::CPIO_HEADER].contains(&finding.code) {
             self.set_follower(Follower::OtherBytes);
+        }
+        if finding.code == &code::ZIP_DIRECTORY
+            && let Ok(index) = self.members.binary_search_by_key(&finding.location.offset, |member| Some(member.start))
+        {
+            self.members[index].differs_from_directory = true;
         }
         if let Some(member) = self.members.last_mut() {
             member.has_wrong_checksum |= finding.code == &code::CPIO_CHECKSUM;

@@ -36,6 +36,12 @@ pub(super) fn ends_with_newline(part: &Part) -> bool {
     last_bytes(std::slice::from_ref(part), 1).is_some_and(|last| last == b"\n")
 }
 
+/// Whether the part ends with the two blocks of zeros that end a tar.
+pub(super) fn ends_like_tar(part: &Part) -> bool {
+    const END_MARKER: [u8; 1024] = [0; 1024];
+    last_bytes(std::slice::from_ref(part), END_MARKER.len()).is_some_and(|last| last == END_MARKER)
+}
+
 /// Whether the parts end with the comment by which a dump program says that it has finished.
 pub(super) fn end_like_dump(parts: &[Part]) -> bool {
     last_bytes(parts, DUMP_END_BYTES).is_some_and(|end| has_dump_end_marker(&end))

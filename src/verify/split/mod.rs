@@ -18,7 +18,7 @@ use veritar_archive::FileName;
 use veritar_io::ArchivePath;
 
 use crate::search::is_named_like_record;
-use ends::{PartZero, end_like_dump, ends_with_newline, part_zero_of_tar};
+use ends::{PartZero, end_like_dump, ends_like_tar, ends_with_newline, part_zero_of_tar};
 use evidence::{Candidates, Head, has_chosen_sizes, is_round_size, short_inner_part};
 use names::{PartName, Style};
 
@@ -81,6 +81,8 @@ pub(crate) struct SplitArchive {
     /// The name of the part before the first one that exists, if nothing shows whether it ever existed. For example,
     /// the parts of a plain tar are a valid archive without a part 0 that ended between two members.
     possible_start: Option<String>,
+    /// The name of the first part, if the user has named a later one.
+    unread_start: Option<String>,
     /// The name of a part that is too short, although another follows it.
     short_part: Option<String>,
     /// The name of a file that is named like the second part, although the first part is complete alone.
@@ -95,7 +97,33 @@ pub(crate) struct SplitArchive {
 impl SplitArchive {
     /// Returns the archive whose first remaining part is at `path`, or `None` if the file is not such a part.
     pub(crate) fn find(path: &ArchivePath) -> Option<Self> {
-        Self::with_counter(path).or_else(|| Self::without_counter(path))
+        Self::with_counter(path).or_else(|| Self::without_counter(path)).or_else(|| Self::later_part(path))
+    }
+
+    /// Returns an archive without a start if the file at `path` looks like a backup, but continues the parts before it.
+    fn later_part(path: &ArchivePath) -> Option<Self> {
+        let name = path.file_name().filter(|_| is_cheap_to_search(path))?;
+        PartName::readings(name).find_map(|counter| {
+            let names = std::iter::successors(counter.previous(), PartName::previous).take(MAX_PARTS);
+            let mut earlier = names.map_while(|name| Part::next_to(path, &name)).peekable();
+            let without_counter = || Part::at(&path.with_file_name(&counter.joined_name())?);
+            let previous = earlier.peek().cloned().or_else(|| without_counter().filter(|_| counter.value() <= 2))?;
+            let parts = vec![Part::at(path)?];
+            let head = Head::of(&parts)?;
+            // Numbered files are mostly complete archives, which must be ruled out cheaply.
+            let may_continue = match counter.style() {
+                Style::Letters => head.begins_archive() || head.is_text(),
+                Style::Padded | Style::Digit => head.is_tar() && !ends_like_tar(&previous),
+            };
+            if !may_continue {
+                return None;
+            }
+            let counted = earlier.last().and_then(|first| Self::with_counter(&first.path));
+            let whole = without_counter().and_then(|first| Self::without_counter(&first.path)).or(counted)?;
+            let (first, later) = whole.parts.split_first()?;
+            let unread_start = later.iter().any(|part| part.name() == name).then(|| first.name().to_owned());
+            Some(Self { unread_start: Some(unread_start?), ..Self::new(parts, name, &head) })
+        })
     }
 
     /// Like [`Self::find`], but only for a part whose name has a counter.
@@ -246,6 +274,7 @@ impl SplitArchive {
             joined_name: joined_name.to_owned(),
             missing_start: None,
             possible_start: None,
+            unread_start: None,
             unused_file: None,
             is_single_file: head.is_single_file(),
             has_inconclusive_start: !head.begins_archive() || head.is_zip(),
@@ -273,7 +302,9 @@ impl SplitArchive {
 
     /// Whether a part is missing before the last one that exists.
     pub(crate) fn has_gap(&self) -> bool {
-        self.missing_start.is_some() || self.parts.iter().any(|part| !part.missing_before.is_empty())
+        self.missing_start.is_some()
+            || self.unread_start.is_some()
+            || self.parts.iter().any(|part| !part.missing_before.is_empty())
     }
 
     /// Returns the parts in order, with `None` for each one that is missing between them.

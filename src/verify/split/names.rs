@@ -3,8 +3,22 @@
 use veritar_archive::{ExpectedContent, FileName};
 
 /// The endings that the second part can have if the first part has no suffix.
-const SECOND_SUFFIXES: [&str; 12] =
-    [".aa", ".ab", ".1", ".2", ".00", ".01", ".02", ".000", ".001", ".002", ".part-aa", ".part-ab"];
+const SECOND_SUFFIXES: [&str; 14] = [
+    ".aa",
+    ".ab",
+    ".1",
+    ".2",
+    ".00",
+    ".01",
+    ".02",
+    ".000",
+    ".001",
+    ".002",
+    ".part-aa",
+    ".part-ab",
+    ".part-aab",
+    ".part-aaab",
+];
 
 /// The characters that can separate a counter from the name of the joined file.
 const SEPARATORS: [char; 3] = ['.', '-', '_'];

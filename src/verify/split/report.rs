@@ -13,6 +13,11 @@ impl SplitArchive {
             let message = format!("the first part is missing: there is no file {}", escaped(name.as_bytes()));
             findings.push(Finding::new(&code::VOLUME_PART_MISSING, Location::whole(), message));
         }
+        if let Some(name) = &self.unread_start {
+            let message = "this file is a later part of a split archive, and lacks the members of the earlier parts";
+            let fix = Some(format!("Give the first part, {}. veritar then reads all parts.", escaped(name.as_bytes())));
+            findings.push(Finding { fix, ..Finding::new(&code::VOLUME_PART_MISSING, Location::whole(), message) });
+        }
         if let Some(name) = &self.possible_start {
             let message = format!(
                 "there is no part {}, and the other parts do not show whether it is missing; check at which number \

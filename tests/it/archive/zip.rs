@@ -190,7 +190,7 @@ fn modes_and_links_need_a_file_that_can_seek() {
     let bytes = shell.read("x.zip");
     assert!(!finding_codes(&check(whole(&bytes))).contains(&"zip/metadata-unavailable"));
     assert!(finding_codes(&check(pieces(&bytes, &[512]))).contains(&"zip/metadata-unavailable"));
-    assert!(shell.ok("cat x.zip | veritar extract - --to w 2>&1").contains("zip/metadata-unavailable"));
+    assert_eq!(shell.ok("cat x.zip | veritar extract -q - --to w; readlink w/t/link"), "key\n");
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn a_wrong_checksum_fails_every_command() {
     bytes[31] ^= 1;
     let shell = Shell::new("true");
     shell.write("x.zip", &bytes);
-    for command in ["cat x.zip a", "cat x.zip", "list x.zip", "extract x.zip --to v", "repair x.zip --to v"] {
+    for command in ["cat x.zip a", "cat x.zip", "list x.zip", "extract x.zip --to v", "repair x.zip --to w"] {
         let (code, out, error) = shell.run(&format!("veritar {command}"));
         assert!(code == 1 && (out + &error).contains("zip/checksum"), "{command}: {code}");
     }

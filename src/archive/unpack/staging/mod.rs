@@ -11,11 +11,14 @@
 //! If the target does not exist, the staging directory is created next to it, and `tree` is renamed in one step. If the
 //! target is an empty directory, such as a mount point, the staging directory is created inside it, and the entries are
 //! moved one by one. A visible marker file then says that the target is incomplete until the last one has been moved.
+//!
+//! Empty directories in the target may be further mount points. Each is therefore an *inner target* with its own
+//! staging directory.
 
 mod journal;
 mod private_directory;
 
-use std::ffi::{CStr, CString};
+use std::ffi::{CStr, CString, OsStr};
 use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
@@ -47,6 +50,9 @@ const LOST_AND_FOUND: &CStr = c"lost+found";
 /// The number of attempts to remove the staging directory. An attempt can fail while other threads are still writing.
 const REMOVAL_ATTEMPTS: usize = 5;
 
+/// A target may contain this many empty directories. Each keeps three files open.
+const MAX_INNER_TARGETS: usize = 64;
+
 /// The reason why nothing can be extracted to a target.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
@@ -74,6 +80,9 @@ pub struct Staging {
     /// The components of the target below `parent`. There are none if the target exists.
     missing: Vec<Vec<u8>>,
     directory: PrivateDirectory,
+    /// The path of the staging directory from the root of the unpacker, with a final slash unless it is empty.
+    prefix: Vec<u8>,
+    inner_targets: Vec<(CString, Staging)>,
     state: Mutex<StagingState>,
 }
 
@@ -93,11 +102,17 @@ impl Staging {
     /// # Errors
     /// Fails if `target` exists and is not an empty directory, or if nothing can be written there.
     pub fn create(target: &Path) -> Result<Self, TargetError> {
+        Self::create_below(target, b"")
+    }
+
+    /// `path_from_outermost` leads to an inner target, and ends with a slash.
+    fn create_below(target: &Path, path_from_outermost: &[u8]) -> Result<Self, TargetError> {
+        let mut inner_names = Vec::new();
         let (parent_path, missing) = nearest_existing_directory(target)?;
         let parent = rustix::fs::openat(CWD, &parent_path, OPEN_DIRECTORY & !OFlags::NOFOLLOW, Mode::empty())?;
         // Cleaning up comes first, because the leftovers may have filled the disk.
         if missing.is_empty() {
-            clear_existing_target(&parent)?;
+            inner_names = clear_existing_target(&parent)?;
         } else if !has_marker(&parent) {
             // The leftovers of other extractions do not keep this one from working, so errors are ignored.
             for name in names_in(&parent).unwrap_or_default() {
@@ -115,7 +130,19 @@ impl Staging {
             return Err(error);
         }
         let state = Mutex::new(StagingState::Open);
-        Ok(Self { target: target.to_owned(), parent, parent_path, missing, directory, state })
+        let prefix = match inner_names.is_empty() && path_from_outermost.is_empty() {
+            true => Vec::new(),
+            false => [path_from_outermost, directory.name().to_bytes(), b"/"].concat(),
+        };
+        let inner_targets = Vec::new();
+        let mut staging =
+            Self { target: target.to_owned(), parent, parent_path, missing, directory, prefix, inner_targets, state };
+        for name in inner_names {
+            let path = [path_from_outermost, name.as_bytes(), b"/"].concat();
+            let inner = Self::create_below(&target.join(OsStr::from_bytes(name.as_bytes())), &path)?;
+            staging.inner_targets.push((name, inner));
+        }
+        Ok(staging)
     }
 
     /// Returns the path of the target, as it was given.
@@ -124,16 +151,22 @@ impl Staging {
         &self.target
     }
 
-    /// Returns a path in the staging directory for the temporary file with this `number`.
+    /// Returns the path of the staging directory, which can hold temporary files.
     #[must_use]
-    pub fn temporary_path(&self, number: usize) -> PathBuf {
-        self.parent_path.join(self.directory.path()).join(format!("temporary-{number}"))
+    pub fn path(&self) -> PathBuf {
+        self.parent_path.join(self.directory.path())
     }
 
     /// Returns the path to give to the [`Unpacker`] for `path` in the target.
     #[must_use]
     pub fn path_in_tree(&self, path: &[u8]) -> Vec<u8> {
-        let mut joined = Vec::with_capacity(path.len() + TREE.count_bytes() + 1);
+        for (name, inner) in &self.inner_targets {
+            if let Some(rest @ [] | [b'/', rest @ ..]) = path.strip_prefix(name.as_bytes()) {
+                return inner.path_in_tree(rest);
+            }
+        }
+        let mut joined = Vec::with_capacity(self.prefix.len() + path.len() + TREE.count_bytes() + 1);
+        joined.extend_from_slice(&self.prefix);
         joined.extend_from_slice(TREE.to_bytes());
         let missing_below_tree = self.missing.iter().skip(1).map(Vec::as_slice);
         for part in missing_below_tree.chain([path]).filter(|part| !part.is_empty()) {
@@ -145,8 +178,8 @@ impl Staging {
 
     /// Returns the path to give to the [`Unpacker`] for a file that is only needed as the original of hard links.
     #[must_use]
-    pub fn path_outside_tree(number: usize) -> Vec<u8> {
-        [LINKED.to_bytes(), format!("/{number}").as_bytes()].concat()
+    pub fn path_outside_tree(&self, number: usize) -> Vec<u8> {
+        [&self.prefix, LINKED.to_bytes(), format!("/{number}").as_bytes()].concat()
     }
 
     /// Begins a new tree. A tree from an earlier call is removed.
@@ -154,20 +187,22 @@ impl Staging {
     /// # Errors
     /// Fails if the staging directory cannot be written.
     pub fn unpacker(&self, options: UnpackOptions<'_>) -> Result<Unpacker, UnpackError> {
-        let clear = || {
-            remove_tree(self.directory.handle(), TREE)?;
-            remove_tree(self.directory.handle(), LINKED)?;
-            rustix::io::fcntl_dupfd_cloexec(self.directory.handle(), 0)
-        };
-        let root = clear().map_err(|error| Rejection::System(error.into()).into_error(b"the staging directory"))?;
+        let root = if self.prefix.is_empty() { self.directory.handle() } else { &self.parent };
+        let mut unpacker = Unpacker::new(rustix::io::fcntl_dupfd_cloexec(root, 0).map_err(staging_error)?, options);
+        self.begin_tree(&mut unpacker)?;
+        Ok(unpacker)
+    }
 
-        let mut unpacker = Unpacker::new(root, options);
+    fn begin_tree(&self, unpacker: &mut Unpacker) -> Result<(), UnpackError> {
+        for name in [TREE, LINKED] {
+            remove_tree(self.directory.handle(), name).map_err(staging_error)?;
+        }
         let tree = self.path_in_tree(b"");
         unpacker.reserve_directory(&tree, unpacker.metadata.implied_directory_mode().as_raw_mode())?;
         if self.missing.is_empty() {
-            unpacker.held_back_directory = Some(tree);
+            unpacker.held_back_directories.push(tree);
         }
-        Ok(unpacker)
+        self.inner_targets.iter().try_for_each(|(_, inner)| inner.begin_tree(unpacker))
     }
 
     /// Writes the tree to the disk, and makes it the target. Warnings about the target's own metadata are added to
@@ -197,7 +232,7 @@ impl Staging {
 
         // The target is complete now. If the empty staging directory remains, the next run removes it.
         let _ = self.directory.remove(&self.parent);
-        if let Some(metadata) = &unpacked.target_metadata {
+        if let Some(metadata) = unpacked.target_metadata.get(&self.path_in_tree(b"")) {
             let problems = Problems::new(0);
             let _ = metadata.apply(FileHandle::Open(self.parent.as_fd()), &problems);
             for (warning, count) in problems.take_result().warnings {
@@ -213,6 +248,9 @@ impl Staging {
         let mut state = self.lock();
         if *state == StagingState::Open {
             *state = StagingState::Discarded;
+            for (_, inner) in &self.inner_targets {
+                inner.discard();
+            }
             let is_removed = (0..REMOVAL_ATTEMPTS).any(|_| self.directory.remove(&self.parent).is_ok());
             if is_removed && self.missing.is_empty() {
                 let _ = rustix::fs::unlinkat(&self.parent, INCOMPLETE_MARKER, AtFlags::empty());
@@ -255,12 +293,17 @@ impl Staging {
     }
 
     /// Moves the entries of the tree into the target, and removes the marker. After an error, they are moved back.
-    fn fill_existing_target(&self, unpacked: &Unpacked, state: &mut StagingState) -> io::Result<()> {
+    fn fill_existing_target(&self, unpacked: &mut Unpacked, state: &mut StagingState) -> io::Result<()> {
         let (tree, target) = (self.open_tree()?, &self.parent);
         // The mode of the directory may be all that protects the files in it, so it is set before they arrive. Its
         // warnings are reported when it is set for the second time.
-        if let Some(metadata) = &unpacked.target_metadata {
+        if let Some(metadata) = unpacked.target_metadata.get(&self.path_in_tree(b"")) {
             metadata.writable().apply(FileHandle::Open(target.as_fd()), &Problems::new(0))?;
+        }
+
+        for (_, inner) in &self.inner_targets {
+            inner.publish(unpacked)?;
+            *state = StagingState::PartlyMoved;
         }
 
         let had_lost_and_found = paths::is_directory(target, LOST_AND_FOUND);
@@ -293,6 +336,10 @@ impl Drop for Staging {
     fn drop(&mut self) {
         self.discard();
     }
+}
+
+fn staging_error(error: Errno) -> UnpackError {
+    Rejection::System(error.into()).into_error(b"the staging directory")
 }
 
 /// Whether `directory` has a marker, and not merely something with the same name.
@@ -335,7 +382,8 @@ fn nearest_existing_directory(target: &Path) -> Result<(PathBuf, Vec<Vec<u8>>), 
 }
 
 /// Checks that `target` is empty, apart from the leftovers of interrupted extractions, and removes those.
-fn clear_existing_target(target: &OwnedFd) -> Result<(), TargetError> {
+/// Returns the names of the inner targets.
+fn clear_existing_target(target: &OwnedFd) -> Result<Vec<CString>, TargetError> {
     let mut abandoned = Vec::new();
     let mut others = Vec::new();
     let is_marked = has_marker(target);
@@ -354,6 +402,14 @@ fn clear_existing_target(target: &OwnedFd) -> Result<(), TargetError> {
     if is_marked && abandoned.iter().any(|staging| journal::covers(staging.handle(), target, &lost_and_found)) {
         others.extend(lost_and_found);
     }
+
+    let mut allowed_targets = MAX_INNER_TARGETS;
+    let is_inner = |name: &mut CString| {
+        let was_moved =
+            |staging: &PrivateDirectory| journal::covers(staging.handle(), target, std::slice::from_ref(name));
+        is_inner_target(target, name, &mut allowed_targets) && !abandoned.iter().any(was_moved)
+    };
+    let inner_targets = others.extract_if(.., is_inner).collect();
 
     if is_marked && !others.is_empty() {
         let is_origin = |staging: &&PrivateDirectory| journal::covers(staging.handle(), target, &others);
@@ -375,7 +431,37 @@ fn clear_existing_target(target: &OwnedFd) -> Result<(), TargetError> {
             escaped_short(name.as_bytes())
         )));
     }
-    Ok(())
+    Ok(inner_targets)
+}
+
+/// Whether `name` is a directory without any files of the user below it.
+///
+/// The unpacker reaches an inner target by its path, so no other user may be able to rename a component of that path.
+fn is_inner_target(parent: &OwnedFd, name: &CStr, allowed_targets: &mut usize) -> bool {
+    let is_protected = |directory: &OwnedFd| {
+        rustix::fs::fstat(directory).is_ok_and(|status| {
+            let mode = Mode::from_raw_mode(status.st_mode);
+            let is_shared = mode.intersects(Mode::WGRP | Mode::WOTH) && !mode.contains(Mode::SVTX);
+            [0, rustix::process::geteuid().as_raw()].contains(&status.st_uid) && !is_shared
+        })
+    };
+    let Ok(directory) = rustix::fs::openat(parent, name, OPEN_DIRECTORY, Mode::empty()) else { return false };
+    if *allowed_targets == 0
+        || name.to_bytes().starts_with(b".")
+        || name == INCOMPLETE_MARKER
+        || !is_protected(parent)
+        || !is_protected(&directory)
+    {
+        return false;
+    }
+    *allowed_targets -= 1;
+    let is_harmless = |name: &CString| {
+        **name == *LOST_AND_FOUND
+            || (**name == *INCOMPLETE_MARKER && has_marker(&directory))
+            || PrivateDirectory::has_name(name)
+            || is_inner_target(&directory, name, allowed_targets)
+    };
+    names_in(&directory).is_ok_and(|names| names.iter().all(is_harmless))
 }
 
 fn in_use() -> TargetError {

@@ -9,7 +9,7 @@
 use std::ffi::{CStr, CString, OsStr};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
@@ -17,6 +17,7 @@ use std::sync::{Mutex, PoisonError};
 use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags, Stat};
 use rustix::io::{Errno, Result};
 
+use crate::unpack::metadata::remove_acls;
 use crate::unpack::paths::{self, OPEN_DIRECTORY, names_in, remove_tree};
 
 const PREFIX: &str = ".veritar-extract-";
@@ -59,7 +60,10 @@ impl PrivateDirectory {
                 Err(error) => Err(error),
             });
             match opened {
-                Ok(directory) => return Ok(directory),
+                Ok(directory) => {
+                    remove_acls(directory.handle.as_fd());
+                    return Ok(directory);
+                }
                 Err(Errno::NOENT | Errno::AGAIN) => {}
                 Err(error) => {
                     let _ = remove_tree(parent, &name);
@@ -77,11 +81,21 @@ impl PrivateDirectory {
         }
         let Ok(directory) = Self::open(parent, name) else { return Found::Other };
         let user = rustix::process::geteuid().as_raw();
-        let is_own = |status: Stat| status.st_uid == user && directory.is_original(&status);
+        let is_own = |status: Stat| {
+            directory.is_original(&status) && (status.st_uid == user || Self::owner_of_new(parent) == Ok(status.st_uid))
+        };
         if !rustix::fs::fstat(&directory.handle).is_ok_and(is_own) {
             return Found::Other;
         }
         if directory.take_lock().is_ok() { Found::Abandoned(directory) } else { Found::InUse }
+    }
+
+    /// Returns the owner that a new directory gets. NFS gives the files of root to another user.
+    fn owner_of_new(parent: &OwnedFd) -> Result<u32> {
+        let trial = Self::create(parent)?;
+        let status = rustix::fs::fstat(&trial.handle);
+        trial.remove(parent)?;
+        Ok(status?.st_uid)
     }
 
     /// Whether `name` has the form that staging directories use.

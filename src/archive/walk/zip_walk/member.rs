@@ -29,7 +29,8 @@ impl ZipWalk<'_> {
         let offset = self.layer.position();
         let header = self.read_record(Record::LocalHeader, LocalHeader::parse)?;
         let header_segment = Segment { offset, bytes: self.layer.position() - offset, kind: "member header" };
-        self.counts.header_bytes += header_segment.bytes;
+        // Salvaging can return to bytes that have already been counted.
+        self.counts.header_bytes += self.layer.position().saturating_sub(self.counts.total_bytes());
         self.counts.members += 1;
 
         let rest = self.layer.peek(1)?;
@@ -38,7 +39,8 @@ impl ZipWalk<'_> {
         // The sizes and the type are only taken from an entry that agrees with the local header.
         let is_contradicted = central.zip(header.sums).is_some_and(|(central, sums)| central.sums != sums);
         let central = central.filter(|_| !is_contradicted);
-        let announced = header.sums.or(central.map(|central| central.sums));
+        // A damaged directory must not spoil a member whose own descriptor confirms it.
+        let announced = header.sums.or(central.filter(|_| !self.options.salvage).map(|central| central.sums));
         let metadata = Metadata::new(&header.common, central);
         let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
 
@@ -59,7 +61,8 @@ impl ZipWalk<'_> {
         self.account(Part::Descriptor);
 
         let problem = content_problem(&data, stated, announced).or_else(|| header_problem(&header, &metadata.path));
-        let is_intact = problem.is_none() && !is_contradicted;
+        let is_intact = problem.is_none() && (!is_contradicted || (self.options.salvage && data.decoded.bytes > 0));
+        self.is_limited |= matches!(data.decoded.fault, Some(ZipFault::Limit(_)));
         if let Some((code, message)) = problem {
             let location = Location::at(self.options.depth, offset).of_entry(&metadata.path);
             self.sink.finding(&Finding::new(code, location, message));
@@ -135,7 +138,6 @@ fn supported_method(header: &LocalHeader) -> Result<ZipMethod, String> {
     let number = header.common.method;
     ZipMethod::from_number(number).ok_or_else(|| {
         let name = match number {
-            9 => " (Deflate64)",
             14 => " (LZMA)",
             98 => " (PPMd)",
             _ => "",

@@ -10,19 +10,24 @@ mod ahead;
 mod delivery;
 mod end;
 mod member;
+mod salvage;
+mod snapshot;
 
 use std::io;
 
+use bytes::Bytes;
 use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, to_u64};
 use veritar_envelope::{Format, Layer, ZipDecoder};
-use veritar_io::{CHUNK_BYTES, Source};
+use veritar_io::{CHUNK_BYTES, MemorySource, Source, whole_content};
 
 use super::sink::{Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
 use crate::tar::{ByteCounts, EndMarker};
-use crate::zip::{Directory, ReadMembers, Record};
+use crate::zip::{Directory, ReadMembers, Record, Remains};
 use ahead::InflateAhead;
+
+pub use snapshot::open_zipped_snapshot;
 
 /// Whether `source` is in memory or mapped, and ends like a zip archive. Its start may be damaged, or be other data.
 ///
@@ -42,13 +47,34 @@ pub fn walk_zip(
     threads: usize,
     sink: &mut dyn Sink,
 ) -> io::Result<WalkSummary> {
+    if !options.salvage {
+        return walk(layer, None, options, threads, sink);
+    }
+    let file = whole_content(&mut **layer)?;
+    let remains = Remains::find(&file, options.limits.compared_bytes);
+    if remains.is_none() {
+        let message = "the list of members needs too much memory; raise --limit compared-bytes=N";
+        sink.finding(&Finding::new(&code::LIMIT_REACHED, Location::at(options.depth, 0), message));
+    }
+    let source: Box<dyn Source> = Box::new(MemorySource::new(file.clone()));
+    let mut layer: Box<dyn Layer> = Box::new(source);
+    walk(&mut layer, Some(&file).zip(remains.as_ref()), options, 1, sink)
+}
+
+fn walk(
+    layer: &mut Box<dyn Layer>,
+    damaged: Option<(&Bytes, &Remains)>,
+    options: WalkOptions<'_>,
+    threads: usize,
+    sink: &mut dyn Sink,
+) -> io::Result<WalkSummary> {
     let max_held_bytes = options.limits.compared_bytes;
     let directory = if layer.is_in_memory() { Directory::read(layer.peek(1)?, max_held_bytes) } else { None };
     let mut walk = ZipWalk {
         layer,
         options,
         sink,
-        directory: directory.as_ref(),
+        directory: damaged.map(|(_, remains)| &remains.directory).or(directory.as_ref()),
         ahead: directory.as_ref().and_then(|directory| InflateAhead::new(directory, threads)),
         decoder: ZipDecoder::new(options.limits),
         members: ReadMembers::default(),
@@ -56,9 +82,14 @@ pub fn walk_zip(
         counts: ByteCounts::default(),
         end_marker: EndMarker::Missing,
         is_complete: true,
+        is_limited: false,
     };
 
-    let halt = walk.read_members().and_then(|()| walk.read_directory_and_end()).err();
+    let members = match damaged {
+        Some((file, remains)) => walk.salvage_members(file, remains),
+        None => walk.read_members(),
+    };
+    let halt = members.and_then(|()| walk.read_directory_and_end()).err();
     let is_stopped = match halt {
         None => false,
         Some(Halt::Input(error)) => return Err(error),
@@ -117,6 +148,8 @@ struct ZipWalk<'a> {
     end_marker: EndMarker,
     /// Whether all content so far has been decoded, and matches its checksums.
     is_complete: bool,
+    /// Whether a limit was reached.
+    is_limited: bool,
 }
 
 impl ZipWalk<'_> {
@@ -187,6 +220,7 @@ impl ZipWalk<'_> {
             return Ok(());
         }
         let message = format!("the list of members needs more than {limit} bytes; raise --limit compared-bytes=N");
+        self.is_limited = true;
         self.report(&code::LIMIT_REACHED, self.layer.position(), message);
         Err(Halt::Lost)
     }

@@ -150,7 +150,7 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
     }
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
-    let reader = ArchiveReader::open(archive, options, &mut secrets)?;
+    let reader = ArchiveReader::open_to_restore(archive, options, &mut secrets, None)?;
     let salvaged = reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged());
     let outcome = match salvaged {
         Some(archive) => {

@@ -1,17 +1,19 @@
 //! `veritar extract`: writes the members of an archive to a directory, which appears only if the archive is intact.
 
+mod advice;
 mod cleanup;
 mod json;
 mod result;
 mod text;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::{Args, ValueHint};
-use veritar_archive::Staging;
+use clap::{Args, ValueEnum, ValueHint};
+use veritar_archive::{OwnerSource, Staging};
 use veritar_core::code::Severity;
 use veritar_core::{escaped_message, escaped_path};
 use veritar_io::ArchivePath;
@@ -66,6 +68,32 @@ pub(crate) struct ExtractArgs {
     /// Target directory, which must be new or empty
     #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, short_alias = 'C')]
     to: PathBuf,
+    /// Extract only matching members (repeatable)
+    ///
+    /// Patterns are written as for `veritar find`. A pattern that matches a directory selects everything below it.
+    #[arg(long, value_name = "PATTERN", hide_short_help = true)]
+    only: Vec<String>,
+    /// Do not extract matching members (repeatable)
+    #[arg(long = "exclude-member", visible_alias = "exclude", value_name = "PATTERN")]
+    exclude: Vec<String>,
+    /// Incremental archives that follow ARCHIVE, oldest first
+    ///
+    /// ARCHIVE is the full backup that GNU tar made with --listed-incremental. The target gets the files as they were
+    /// at the last archive. Put this option after the paths.
+    #[arg(long, value_name = "ARCHIVE", num_args = 1.., value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    #[arg(conflicts_with_all = ["digest", "checksums", "volumes", "inside", "listing"])]
+    increments: Vec<ArchivePath>,
+    /// Restore owners and groups by number or by name
+    ///
+    /// By default, veritar restores the numbers, and warns if a name has another number on this machine. Names are
+    /// looked up in /etc/passwd and /etc/group.
+    #[arg(long, value_name = "BY", hide_short_help = true)]
+    owners: Option<Owners>,
+    /// Fail if any file would differ from the archive
+    ///
+    /// By default, veritar only warns about an owner, mode, time or attribute that it cannot restore.
+    #[arg(long, hide_short_help = true)]
+    strict: bool,
     /// Remove the first N components of each path
     ///
     /// With 1, the member app/config/app.yml is extracted as config/app.yml. As with tar, a leading `./` counts as a
@@ -82,7 +110,8 @@ pub(crate) struct ExtractArgs {
     ///
     /// veritar first repairs the archive as `veritar repair` would, without changing the archive file. Damaged files go
     /// into the directory VERITAR-DAMAGED in the target. The file VERITAR-MEMBERS.txt states the condition of each
-    /// member. Members that cannot be extracted safely are left out.
+    /// member. Members that are dangerous, or that the target cannot hold, are left out. The archives of a chain are
+    /// not repaired.
     ///
     /// Salvaging needs free space for twice the size of the unpacked archive, both in the target and in TMPDIR.
     #[arg(long, conflicts_with = "inside")]
@@ -131,9 +160,18 @@ pub(crate) struct ExtractArgs {
     reading: ReadArgs,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Owners {
+    Number,
+    Name,
+}
+
 impl ExtractArgs {
     pub(crate) fn inputs(&self) -> Inputs {
-        let mut inputs = Inputs::new(&[std::slice::from_ref(&self.archive), &self.volumes].concat(), &self.reading);
+        let mut inputs = Inputs::new(
+            &[std::slice::from_ref(&self.archive), &self.volumes, &self.increments].concat(),
+            &self.reading,
+        );
         inputs.add(&self.checksums);
         inputs.add(&self.listing);
         inputs
@@ -148,6 +186,8 @@ impl ExtractArgs {
             "--to takes a directory on this machine"
         } else if self.paths.iter().any(|path| path.is_empty()) {
             "a PATH is empty; leave it out to extract all members"
+        } else if self.increments.iter().any(|path| path.is_standard_input() || path.is_directory()) {
+            "--increments takes files or URLs"
         } else if self.salvage && files.paths().len() > 1 && !files.can_be_read_again() {
             "--salvage reads volumes twice, so they must be files and not pipes"
         } else {
@@ -156,10 +196,31 @@ impl ExtractArgs {
         Err(CliError::Usage(problem.to_owned()))
     }
 
+    /// Whether the paths are exactly the other parts of the archive, as in `veritar extract backup.tgz.*`.
+    fn are_paths_parts(&self) -> bool {
+        if self.archive.file().is_none() || !self.paths.first().is_some_and(|path| Path::new(path).is_file()) {
+            return false;
+        }
+        let parts = Archive::of(&self.archive).parts().unwrap_or_default();
+        let later_parts: BTreeSet<&Path> = parts.iter().skip(1).filter_map(ArchivePath::file).collect();
+        later_parts == self.paths.iter().map(Path::new).collect()
+    }
+
     fn options(&self) -> Result<ExtractOptions, CliError> {
         let mut options = ExtractOptions::default();
         options.read = options::read_options(&self.reading, "none", "none")?;
-        options.paths = self.paths.iter().map(|path| path.as_bytes().to_vec()).collect();
+        if !self.are_paths_parts() {
+            options.paths = self.paths.iter().map(|path| path.as_bytes().to_vec()).collect();
+        }
+        options.members =
+            PathFilter::new(&self.only, &self.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
+        options.increments.clone_from(&self.increments);
+        options.keeps_going = self.salvage;
+        options.strict = self.strict;
+        options.owners = self.owners.map(|owners| match owners {
+            Owners::Number => OwnerSource::Number,
+            Owners::Name => OwnerSource::Name,
+        });
         options.strip_components = self.strip_components;
         options.keep_privileges = self.keep_privileges;
         options.checked_content = PathFilter::new(&[], &self.skip_content)
@@ -178,7 +239,8 @@ pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
     args.check(&files)?;
     let mut options = args.options()?;
     let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?.for_archive(&args.archive);
-    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?.for_one_archive();
+    let secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let mut secrets = if args.increments.is_empty() { secrets.for_one_archive() } else { secrets };
     options.charset = args.names.resolve(|| files.open(&options.read), &options.inside, &options.read, &mut secrets)?;
     charset::report_guess(options.charset, &args.archive.name());
     let expected = given_records::listings(&args.listing)?;
@@ -189,7 +251,7 @@ pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
         let staging = cleanup::discarded_on_signal(staging, &signals);
         let progress = BatchProgress::of(&options.read.progress);
         let _bar = Bar::start(args.reading.effort.shows_progress(), &args.archive.name(), &progress);
-        if !args.salvage {
+        if !args.salvage || !args.increments.is_empty() {
             return extract_intact(&staging, &files, &records, &options, &mut secrets);
         }
         let request = SalvageRequest {

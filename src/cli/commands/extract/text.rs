@@ -16,16 +16,13 @@ use veritar_verify::document::ExtractionStatus;
 use veritar_verify::{Certainty, Extraction, MemberCounts, RepairChange};
 
 use super::ExtractArgs;
+use super::advice::Advice;
 use super::result::{AppliedRepair, Finished};
 use crate::cli::reports::rows::{RowContent, TextReport};
 use crate::cli::reports::salvaged::{add_members, described};
 
-/// `--salvage` can help with errors in these areas.
-const SALVAGEABLE_AREAS: [&str; 10] =
-    ["age", "compressed", "cpio", "gzip", "mangled", "openpgp", "rule", "salvage", "tar", "volume"];
-
 const INCREMENTAL_WARNING: &str = "this archive is incremental, so it lacks the files that had not changed; to get \
-    all files, extract the full backup and then each increment with GNU tar and its option --incremental \
+    all files, extract the full backup, and name all later archives after --increments \
     (tar/incremental)";
 
 pub(super) fn write(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {
@@ -84,7 +81,8 @@ fn write_extracted(
         with_severity(Severity::Warning).partition(|finding| finding.code == &code::TAR_INCREMENTAL && !args.verbose);
     let incremental = (!incremental.is_empty()).then(|| INCREMENTAL_WARNING.to_owned());
     text.rows("warning", incremental.into_iter().chain(warnings.iter().copied().map(sentence)));
-    text.rows("next", warnings.iter().find_map(|warning| warning.fix.as_deref()).map(escaped_message).into_iter());
+    let fix = with_severity(Severity::Error).chain(warnings).find_map(|finding| finding.fix.as_deref());
+    text.rows("next", fix.map(escaped_message).into_iter());
     let is_shown = |finding: &&Finding| args.verbose || finding.code.area() == "extract";
     text.rows("note", with_severity(Severity::Info).filter(is_shown).map(sentence));
     text.write(out)
@@ -151,25 +149,12 @@ fn write_not_extracted(out: &mut dyn TextWriter, args: &ExtractArgs, extraction:
         write_problems(out, outcome)?;
     }
 
-    let mut errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
-    let advice = if args.salvage || !args.reading.inside.is_empty() {
-        ""
-    } else if errors.clone().any(|error| error.code == &code::SOURCE_UNRECOGNISED) && !outcome.layers.is_empty() {
-        " If the content is not an archive, `veritar cat ARCHIVE > FILE` decodes it."
-    } else if errors.any(is_salvageable) {
-        " To get what can be recovered, add --salvage."
-    } else {
-        ""
-    };
-    out.prose("", &format!("Nothing was extracted.{advice}"))?;
+    let Advice { sentence, command } = Advice::after_failure(args, outcome);
+    out.prose("", format!("Nothing was extracted. {sentence}").trim_end())?;
+    if let Some(command) = command {
+        writeln!(out, "  {command}")?;
+    }
     out.flush()
-}
-
-fn is_salvageable(error: &Finding) -> bool {
-    let is_damage = error.code.on_error == OnError::Fail && SALVAGEABLE_AREAS.contains(&error.code.area());
-    let other_codes =
-        [&code::SOURCE_DIGEST, &code::TAR_ZEROS_AT_END, &code::SALVAGE_UNPROVED, &code::TAR_UNSUPPORTED_TYPE];
-    (is_damage && error.code != &code::TAR_NO_MEMBERS) || other_codes.contains(&error.code)
 }
 
 fn write_unreadable(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {

@@ -210,12 +210,11 @@ fn the_group_gains_no_access_if_a_list_cannot_be_set() {
     assert_eq!(site.path("target/listed").metadata().unwrap().mode() & 0o777, 0o600);
 }
 
-/// Docker's layers have hard links to devices, which mark deleted files.
 #[test]
 fn a_hard_link_to_a_skipped_device_is_skipped_too() {
     use veritar_testkit::tarball::{Header, Tarball};
     let site = Site::new();
-    let device = Tarball::default().header(&Header { name: b"device", typeflag: b'3', ..Header::default() });
+    let device = Tarball::default().header(&Header { name: b"device", typeflag: b'4', ..Header::default() });
     site.write("archive", [device.0, pack(&[('h', "second-name", "device"), ('l', "link", "file")])].concat());
 
     for (index, paths) in ["", "second-name link"].into_iter().enumerate() {

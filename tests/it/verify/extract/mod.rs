@@ -2,6 +2,8 @@
 //!
 //! All these tests run the program. To test another build of it, set `VERITAR_PROGRAM` to its absolute path.
 
+mod chains;
+mod intact_data;
 mod awkward;
 mod damaged;
 mod faults;

@@ -3,25 +3,26 @@
 //! A *layer* is one level of compression or encryption. To *walk* an archive is to pass each member to a [`Sink`]. To
 //! *salvage* it is to continue after damage, instead of stopping there.
 
+mod secrets;
+
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    ContentKind, ContentOrigin, FileName, HEAD_BYTES, MemberAction, Segment, SingleFile, Sink, Treatment, VolumeLog,
-    WalkOptions, classify, detect_non_tar, has_zip_directory, is_cpio, no_members_finding, treatment, walk_cpio,
-    walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, Segment, SingleFile, Sink,
+    Treatment, VolumeLog, WalkOptions, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip,
+    no_members_finding, open_zipped_snapshot, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar,
+    walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{
-    Budget, CappedFindings, Depth, Entry, Finding, Limits, Location, Secret, SecretProvider, sort_by_location,
-};
+use veritar_core::{Budget, CappedFindings, Depth, Entry, Finding, Limits, Location, SecretProvider, sort_by_location};
 use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
     open_salvaged,
 };
-use veritar_io::{Chunk, MemorySource};
+use veritar_io::{Chunk, MemorySource, Scratch};
 
 use crate::archive::Archive;
 use crate::compare::Record;
@@ -31,10 +32,7 @@ use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 use crate::zip_copy::copy_checked_zip;
-
-/// The message for an attempt to salvage a zip archive.
-pub(crate) const ZIP_NOT_SALVAGED: &str =
-    "veritar cannot salvage the members of a zip file; try `zip -FF FILE --out NEW.zip`, and verify the new file";
+use secrets::CheckedSecrets;
 
 /// Reads `archive` and passes its members to `sink`.
 ///
@@ -106,6 +104,10 @@ pub struct ArchiveReader {
     /// Whether the file name shows that the backup program duplicity wrote the archive.
     is_by_duplicity: bool,
     volumes: Option<VolumeLog>,
+    /// Whether content of an unknown kind is read as a single file, if it is compressed or encrypted.
+    decodes_anything: bool,
+    /// The finding about such content.
+    unknown_content: Option<Finding>,
 }
 
 impl ArchiveReader {
@@ -131,8 +133,52 @@ impl ArchiveReader {
         Ok(reader)
     }
 
+    /// Like [`open`](Self::open), but also decodes content of an unknown kind.
+    ///
+    /// The modes and links of a zip file are at its end. If they are needed, `zip_copy` receives a zip that is a
+    /// stream.
+    ///
+    /// # Errors
+    /// Fails if the archive cannot be read, or if a secret cannot be fetched.
+    pub fn open_to_restore(
+        archive: Archive,
+        options: &ReadOptions,
+        secrets: &mut dyn SecretProvider,
+        zip_copy: Option<Scratch>,
+    ) -> Result<Self, Error> {
+        let file_name = archive.file_name().unwrap_or_default().to_owned();
+        let mut reader = Self::open_envelope(archive, options, secrets, GzipDecoding::Parallel)?;
+        reader.decodes_anything = true;
+        let opened = reader.prepare_zip(zip_copy).and_then(|()| reader.identify(FileName::new(file_name.as_bytes())));
+        opened.map_err(|error| reader.input_error(error))?;
+        Ok(reader)
+    }
+
     /// Opens the layers of `archive`, without looking at the content inside them.
     pub(crate) fn open_layers(
+        archive: Archive,
+        options: &ReadOptions,
+        secrets: &mut dyn SecretProvider,
+        gzip: GzipDecoding,
+    ) -> Result<Self, Error> {
+        let mut reader = Self::open_envelope(archive, options, secrets, gzip)?;
+        reader.prepare_zip(None).map_err(|error| reader.input_error(error))?;
+        Ok(reader)
+    }
+
+    fn prepare_zip(&mut self, copy: Option<Scratch>) -> io::Result<()> {
+        let Some(mut stack) = self.stack.take_if(|_| !self.salvage) else { return Ok(()) };
+        if let Some(copy) = copy
+            && !stack.layer.is_in_memory()
+            && classify(FileName::new(b""), stack.layer.peek(HEAD_BYTES)?, ContentOrigin::Named) == ContentKind::Zip
+        {
+            stack = stack.stored_in(copy)?;
+        }
+        self.outcome.depth = self.stack.insert(open_zipped_snapshot(stack, &self.limits)?).depth;
+        Ok(())
+    }
+
+    fn open_envelope(
         mut archive: Archive,
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
@@ -225,12 +271,15 @@ impl ArchiveReader {
             kind: ContentKind::Tar,
             is_by_duplicity: false,
             volumes,
+            decodes_anything: false,
+            unknown_content: None,
         })
     }
 
     /// Finds out how to read the content inside the layers. If it cannot be read, reports why and closes the layers.
     fn identify(&mut self, name: FileName<'_>) -> io::Result<()> {
         let Some(mut stack) = self.stack.take() else { return Ok(()) };
+        let may_hold_anything = name.promise() == ExpectedContent::Wrapped && !name.is_zip();
         let name = if stack.formats.is_empty() { name } else { name.inside_layers() };
         self.is_by_duplicity = name.is_duplicity_archive();
         let layer = &mut *stack.layer;
@@ -238,13 +287,9 @@ impl ArchiveReader {
 
         // A zip archive is defined by its end. Its start may be damaged, or may be a program that extracts it.
         let is_unrecognised = !matches!(kind, ContentKind::File(_) | ContentKind::Cpio | ContentKind::Tar);
-        let is_zip = kind == ContentKind::Zip || (is_unrecognised && name.is_zip() && has_zip_directory(layer)?);
-        if is_zip && self.salvage {
-            let location = Location::at(stack.depth, 0);
-            self.outcome.findings.push(Finding::new(&code::WRAPPER_UNSUPPORTED, location, ZIP_NOT_SALVAGED));
-            self.outcome.layers = stack.layer.close()?;
-            return Ok(());
-        }
+        let is_zip = kind == ContentKind::Zip
+            || (is_unrecognised && self.salvage && is_damaged_or_intact_zip(layer.peek(1)?))
+            || (is_unrecognised && name.is_zip() && has_zip_directory(layer)?);
 
         // Damage can move or hide the first header, so unrecognised content is also tested for cpio and tar.
         self.kind = match kind {
@@ -259,9 +304,21 @@ impl ArchiveReader {
                 Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
                 Some((code, message)) => {
                     let code = code_for_non_archive(code, kind, name);
-                    self.outcome.findings.push(Finding::new(code, Location::at(stack.depth, 0), message));
-                    self.outcome.layers = stack.layer.close()?;
-                    return Ok(());
+                    let mut finding = Finding::new(code, Location::at(stack.depth, 0), message);
+                    if !self.decodes_anything || self.salvage || stack.formats.is_empty() || kind == ContentKind::Empty
+                    {
+                        self.outcome.findings.push(finding);
+                        self.outcome.layers = stack.layer.close()?;
+                        return Ok(());
+                    }
+                    let is_data =
+                        matches!(kind, ContentKind::Ordinary | ContentKind::Unknown | ContentKind::Unsupported);
+                    if may_hold_anything && is_data {
+                        finding.severity = Severity::Warning;
+                        finding.message = format!("the content was decoded, but not checked: {}", finding.message);
+                    }
+                    self.unknown_content = Some(finding);
+                    ContentKind::File(SingleFile::Export)
                 }
             },
         };
@@ -332,6 +389,10 @@ impl ArchiveReader {
     /// Whether the content is a single file, such as a database or a dump. It is read like an archive with one member.
     pub(crate) fn is_single_file(&self) -> bool {
         matches!(self.kind, ContentKind::File(_))
+    }
+
+    pub(crate) fn has_unknown_content(&self) -> bool {
+        self.unknown_content.is_some()
     }
 
     /// Whether the members are slices of a file that is mapped or in memory.
@@ -444,6 +505,7 @@ impl ArchiveReader {
 
     /// Completes the outcome after reading has ended, with the findings about salvaging and volumes and the digests.
     fn finish(mut self) -> ReadOutcome {
+        self.outcome.findings.extend(self.unknown_content.take());
         if let Some(archive) = &self.salvaged {
             // Salvaging may have undone changes, such as a conversion of line endings, and may have reached a limit.
             let undone = archive.undone.iter().map(Undone::finding);
@@ -527,41 +589,5 @@ impl Sink for FindingCollector<'_> {
     fn finding(&mut self, finding: &Finding) {
         self.sink.finding(finding);
         self.findings.add(finding.clone());
-    }
-}
-
-/// Wraps a secret provider and stores its errors, so that they are not mistaken for errors in reading the archive.
-struct CheckedSecrets<'a> {
-    secrets: &'a mut dyn SecretProvider,
-    /// The name of the archive.
-    archive: &'a str,
-    error: Option<io::Error>,
-}
-
-impl CheckedSecrets<'_> {
-    /// Keeps the error of `answer`, if it has one, and returns an error of the same kind in its place.
-    fn check<T>(&mut self, answer: io::Result<T>) -> io::Result<T> {
-        answer.map_err(|error| {
-            let kind = error.kind();
-            self.error = Some(error);
-            kind.into()
-        })
-    }
-}
-
-impl SecretProvider for CheckedSecrets<'_> {
-    fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
-        let answer = self.secrets.passphrases_for(self.archive);
-        self.check(answer)
-    }
-
-    fn another_passphrase(&mut self, _: &str) -> io::Result<Option<Secret>> {
-        let answer = self.secrets.another_passphrase(self.archive);
-        self.check(answer)
-    }
-
-    fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
-        let answer = self.secrets.secret_keys();
-        self.check(answer)
     }
 }

@@ -1,0 +1,41 @@
+//! Keeps the errors of a secret provider apart from those of the archive.
+
+use std::io;
+
+use veritar_core::{Secret, SecretProvider};
+
+/// Wraps a secret provider and stores its errors, so that they are not mistaken for errors in reading the archive.
+pub(super) struct CheckedSecrets<'a> {
+    pub(super) secrets: &'a mut dyn SecretProvider,
+    /// The name of the archive.
+    pub(super) archive: &'a str,
+    pub(super) error: Option<io::Error>,
+}
+
+impl CheckedSecrets<'_> {
+    /// Keeps the error of `answer`, if it has one, and returns an error of the same kind in its place.
+    fn check<T>(&mut self, answer: io::Result<T>) -> io::Result<T> {
+        answer.map_err(|error| {
+            let kind = error.kind();
+            self.error = Some(error);
+            kind.into()
+        })
+    }
+}
+
+impl SecretProvider for CheckedSecrets<'_> {
+    fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
+        let answer = self.secrets.passphrases_for(self.archive);
+        self.check(answer)
+    }
+
+    fn another_passphrase(&mut self, _: &str) -> io::Result<Option<Secret>> {
+        let answer = self.secrets.another_passphrase(self.archive);
+        self.check(answer)
+    }
+
+    fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
+        let answer = self.secrets.secret_keys();
+        self.check(answer)
+    }
+}

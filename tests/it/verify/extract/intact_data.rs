@@ -1,0 +1,184 @@
+//! Intact data can always be had by the command that veritar prints, and every difference is reported.
+
+use std::collections::BTreeMap;
+
+use crate::support::random::Random;
+use crate::support::shell::Shell;
+use crate::support::{at, by_tier, is_root, program};
+
+const TREE: &str = "mkdir -p s/d; for n in 1 2 3 4; do seq $n 7 9000 | tee s/f$n | tac > s/d/g$n; done
+    chmod 777 s/f1; chmod 600 s/f2; ln -s f1 s/soft; ln s/f3 s/hard; (cd s/d; zip -q ../inner.zip g1)
+    find s -exec touch -hd 2020-02-02 {} +; find s | sort > names";
+
+/// Returns the type and content, the mode and the time of each file and link below `directory`.
+fn files(shell: &Shell, directory: &str) -> BTreeMap<String, [String; 3]> {
+    let list = r"find . -path './VERITAR-*' -prune -o -type l -printf '%p - - %l\n' -o -type f -printf '%p %m %Ts ' -exec md5sum {} \;";
+    let text = shell.run(&format!("cd {directory}; {list}")).1;
+    let lines =
+        text.lines().map(|line| line.split(' ').map(str::to_owned).collect::<Vec<_>>()).filter(|words| words.len() > 3);
+    lines.map(|words| (words[0][2..].to_owned(), [3, 1, 2].map(|index| words[index].clone()))).collect()
+}
+
+#[test]
+fn any_container_source_and_target_gives_what_the_usual_programs_give() {
+    if !["zip", "unzip", "7zz", "bsdtar", "strace", "age", "zstd"]
+        .iter()
+        .all(|name| program("extract::intact_data", name))
+    {
+        return;
+    }
+    let shell = Shell::new(&format!("{TREE}; age-keygen -o key"));
+    let original = {
+        shell.ok("mkdir original; cp -a s original");
+        files(&shell, "original")
+    };
+    for seed in 0..by_tier(30, 800) {
+        let mut random = Random::new(seed);
+        let (pack, unpack) = [
+            ("tar -c --no-recursion -T names", "tar -xf plain -C peer"),
+            ("zip -qy x.zip -@ < names; cat x.zip", "unzip -qo plain -d peer"),
+            ("bsdtar -cnf x.zip --format zip -T names; cat x.zip", "unzip -qo plain -d peer"),
+            ("7zz a -snl -mm=Deflate64 x.zip s > /dev/null; cat x.zip", "unzip -qo plain -d peer"),
+        ][random.below(4)];
+        let layer = ["cat", "gzip", "zstd", "age -e -i key"][random.below(4)];
+        let source = ["a", "- < <(cat a)", "backup.tar.a*"][random.below(3)];
+        let limit = ["mknodat:error=EPERM", "symlinkat,linkat:error=EPERM", "fchmod:retval=0", "utimensat:retval=0"]
+            [random.below(4)];
+        let limited = format!(
+            "strace -f --seccomp-bpf -o /dev/null -e trace={} -e inject={limit}",
+            limit.split(':').next().unwrap()
+        );
+
+        shell.ok(&format!("rm -rf x.zip out peer backup.*; mkdir peer; ({pack}) > plain"));
+        let mut plain = shell.read("plain");
+        let place = 600 + random.below(plain.len() * 3 / 4);
+        // A tar has no checksums by which changed content could be noticed.
+        let damage = random.below(if pack.starts_with("tar") { 3 } else { 5 });
+        match damage {
+            2 => plain.truncate(place),
+            3 => plain[place..place + 300].fill(0),
+            4 => drop(plain.drain(place..place + 300)),
+            _ => {}
+        }
+        shell.write("plain", &plain);
+        shell.ok(&format!("{layer} < plain > a; split -b 4k a backup.tar.; {limited} {unpack} < /dev/null || true"));
+
+        let key = if layer.starts_with("age") { "--secret-key key" } else { "" };
+        let extract = format!("{limited} veritar extract {source} {key} --to out 2>&1");
+        let (first_exit, mut report, _) = shell.run(&extract);
+        let case = format!("seed {seed}, damage {damage} at {place}: {pack} | {layer} | {extract}");
+        assert_eq!(first_exit, i32::from(damage > 1 || limit.contains("link")), "{case}\n{report}");
+        if first_exit != 0 {
+            assert!(report.contains("add --salvage"), "{case}\n{report}");
+            report = shell.fails(&format!("test ! -e out; {extract} --salvage"), 1, &[]);
+        }
+
+        let (ours, peer) = (files(&shell, "out"), files(&shell, "peer"));
+        let lacks_directory = report.contains("entry in the zip directory is lost") && damage == 2;
+        for (path, [content, mode, time]) in &original {
+            let is_reported = match ours.get(path) {
+                None if peer.get(path).is_some_and(|file| file[0] == *content && mode != "-") => false,
+                None => report.contains(path) || report.contains("may be missing"),
+                Some(_) if lacks_directory && mode == "-" => true,
+                Some(file) => {
+                    file[0] == *content
+                        && (file[1] == *mode || lacks_directory || report.contains("ignored the mode"))
+                        && (file[2] == *time || report.contains("modification time"))
+                }
+            };
+            assert!(is_reported, "{path}: {:?}\n{case}\n{report}", ours.get(path));
+        }
+        let list = shell.run("cat out/VERITAR-MEMBERS.txt").1;
+        let is_explained = |path| original.contains_key(path) || list.contains(&format!("unproved\t{path}"));
+        assert!(ours.keys().all(is_explained), "{ours:?}\n{case}");
+    }
+    shell.fails("tar -c s | age -e -i key | head -c -1 > a; veritar extract a --secret-key key --to forged", 1, &[]);
+    shell.ok("test ! -e forged");
+}
+
+#[test]
+fn the_command_that_a_failure_recommends_gets_the_files() {
+    let shell = Shell::new(&format!("install -m 600 {} passphrase", at("passphrase")));
+    let archives = shell.ok(&format!("find {} -maxdepth 1 -type f ! -name '*.expect' | sort", at("bad")));
+    let (mut followed, mut problems) = (0, Vec::new());
+    for archive in archives.lines() {
+        let secret =
+            if archive.ends_with("gpg") || archive.ends_with("age") { "--passphrase-file passphrase" } else { "" };
+        let (_, report, _) = shell.run(&format!("rm -rf out peer; veritar extract {archive} {secret} --to out"));
+        let Some(command) = report.lines().last().filter(|line| line.starts_with("  veritar ")) else { continue };
+        followed += 1;
+        let (exit, salvage, _) = shell.run(command);
+        let count = |script: &str| shell.run(script).1.lines().count();
+        let ours = count("find out -mindepth 1");
+        // Not every damaged archive has anything to recover. tar must then find nothing either.
+        let by_tar = || count(&format!("mkdir peer; tar -xf {archive} -C peer || true; find peer -type f -size +0"));
+        let may_be_empty = report.contains("what can be recovered") || salvage.contains("extract/refused");
+        if ![0, 1, 3].contains(&exit) || (ours == 0 && (!may_be_empty || by_tar() > 0)) {
+            problems.push(format!("{command}\n{salvage}"));
+        }
+    }
+    assert!(followed > 50 && problems.is_empty(), "{followed}\n{}", problems.concat());
+}
+
+#[test]
+fn unknown_content_is_decoded() {
+    let shell = Shell::new(":");
+    shell.write("disk.img", &Random::new(1).bytes(50_000));
+    shell.ok("gzip -k disk.img; veritar cat disk.img.gz | cmp - disk.img; veritar extract disk.img.gz --to out; cmp {,out/}disk.img");
+    let report = shell.fails("cp disk.img.gz a.tar.gz; veritar extract a.tar.gz --to tar", 3, &[]);
+    shell.ok(&format!("{} || test $? = 3; cmp disk.img tar/a.tar", report.lines().last().unwrap()));
+    shell.fails("truncate -s -1 disk.img.gz; veritar extract disk.img.gz --to cut", 1, &[]);
+}
+
+#[test]
+fn zip_files_keep_their_members() {
+    let shell = Shell::new(TREE);
+    shell.write("app.db", &veritar_testkit::products::containers::snapshot());
+    shell.ok("zip -q a.zip app.db s/f1; gzip < a.zip | veritar extract - --to out; cmp {,out/}app.db; cmp {,out/}s/f1");
+    shell.ok("echo 'Welcome to the server' | cat - a.zip > b.zip; veritar repair b.zip --to c.zip || test $? = 3; cmp a.zip c.zip");
+    shell.ok(r#"python3 -c 'import zipfile
+with zipfile.ZipFile("w.zip", "w") as z:
+    name = zipfile.ZipInfo("Men#\\B#ro\\a"); name.create_system = 0; z.writestr(name, "x")
+data = open("w.zip", "rb").read().replace(b"Men#\\B#", b"Men\x81\\B\x81"); open("w.zip", "wb").write(data)'
+        veritar extract w.zip --to w --charset cp437; test -f w/Menü/Büro/a"#);
+}
+
+#[test]
+fn members_are_selected_and_parts_are_not_taken_alone() {
+    let shell = Shell::new(&format!("{TREE}; tar -cf a.tar s"));
+    assert_eq!(shell.ok("veritar extract -q a.tar --to out --only 'g*' --exclude 'g[12]'; ls out/s/d"), "g3\ng4\n");
+    let report = shell.fails("cd s/d; tar -cPf up.tar ../f1; veritar extract up.tar --to out", 1, &[]);
+    assert!(report.contains("--strip-components 1"), "{report}");
+    shell.ok("veritar extract s/d/up.tar --to up --strip-components 1; cmp {s,up}/f1");
+    shell.ok("(yes || true) | head -c 19968 > big; tar -cf b.tar big s/f1; split -b 20k b.tar c.tar.; split -db 20k b.tar d.tar.");
+    for command in ["verify --allow-unknown c.tar.ab", "extract d.tar.01 --to later"] {
+        assert!(shell.fails(&format!("veritar {command}"), 1, &[]).contains("later part"));
+    }
+}
+
+#[test]
+fn owners_whiteouts_and_inherited_lists() {
+    if !is_root() || !program("extract::intact_data", "setfacl") {
+        return;
+    }
+    let shell =
+        Shell::new(&format!("{TREE}; mknod s/gone c 0 0; tar -cf a.tar --owner daemon:4321 s; setfacl -dm u:77:rwx ."));
+    assert!(shell.ok("VERITAR_FAIL_ON=warning veritar extract a.tar --to out").contains("--owners name"));
+    assert_eq!(shell.ok("stat -c %u out/s/gone; getfacl -Rs out"), "4321\n");
+    shell.fails("veritar extract a.tar --to named --strict", 1, &[]);
+    assert_eq!(
+        shell.ok("veritar extract -q a.tar --to named --strict --owners name; stat -c %U named/s/f1"),
+        "daemon\n"
+    );
+}
+
+#[test]
+fn empty_mount_points_receive_their_files() {
+    let shell = Shell::new(&format!("{TREE}; chmod 710 s/d; tar -cf a.tar s; umask 022; mkdir -p out/s/d out/proc"));
+    let script = "head -c 9000 a.tar | veritar extract - --to out || find out | wc -l | grep -x 4
+        veritar extract a.tar --to out; diff -r s out/s; tar -df a.tar -C out; rmdir out/proc";
+    match shell.run("unshare -m mount -t tmpfs none out/s/d").0 {
+        0 => shell.ok(&format!("unshare -m bash -ec 'mount -t tmpfs none out/s/d; {script}'")),
+        _ => shell.ok(script),
+    };
+}
