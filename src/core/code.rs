@@ -724,7 +724,7 @@ codes! {
         "Do not extract this file. Find out where it came from.";
     ZIP_UNSUPPORTED = "zip/unsupported", Error, Inconclusive,
         "a zip member is encrypted, or uses an unsupported method",
-        "The content of this member was not checked. veritar reads the methods stored, deflate, bzip2, zstd and xz.",
+        "The content of this member was not checked. veritar reads the methods stored, deflate, Deflate64, bzip2, zstd and xz.",
         "Extract the file with `7zz x`, and verify the resulting directory.";
     ZIP_EXTRA_DATA = "zip/extra-data", Warning, Fail,
         "zip file has data that belongs to no member",

@@ -468,13 +468,25 @@ impl Unpacker {
         let created = with_parent(&self.root, path, |parent, name| {
             let major = u32::try_from(major).map_err(|_| Errno::OVERFLOW)?;
             let minor = u32::try_from(minor).map_err(|_| Errno::OVERFLOW)?;
-            rustix::fs::mknodat(parent, name, file_type, Mode::RUSR | Mode::WUSR, rustix::fs::makedev(major, minor))?;
+            match rustix::fs::mknodat(
+                parent,
+                name,
+                file_type,
+                Mode::RUSR | Mode::WUSR,
+                rustix::fs::makedev(major, minor),
+            ) {
+                // The FUSE driver of exFAT creates a regular file instead, which the kernel reports as an I/O error.
+                Err(Errno::IO) if rustix::fs::unlinkat(parent, name, AtFlags::empty()).is_ok() => {
+                    return Err(Errno::OPNOTSUPP);
+                }
+                created => created?,
+            }
             metadata.apply(FileHandle::Named(parent, name), &self.problems)
         });
         match created {
             Ok(()) => self.add_file(path),
             // Such a file has no content, so no data is lost without it.
-            Err(error @ (Errno::PERM | Errno::OPNOTSUPP | Errno::NOSYS | Errno::OVERFLOW)) => {
+            Err(error @ (Errno::PERM | Errno::ACCESS | Errno::OPNOTSUPP | Errno::NOSYS | Errno::OVERFLOW)) => {
                 Err(Rejection::Skipped(UnpackWarning::SpecialFileFailed(error.raw_os_error())))
             }
             Err(error) => Err(error.into()),

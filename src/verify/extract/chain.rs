@@ -200,11 +200,15 @@ impl Chain {
         let missing: Vec<&Vec<u8>> = missing.map(|(path, _)| path).collect();
         let gap = missing.iter().min().map(|first| {
             let message = format!(
-                "the archives list {} that none of them contains, such as {}",
+                "the archives list {} that the chain does not supply, such as {}",
                 counted(missing.len(), "file"),
                 escaped_short(first)
             );
-            Finding::new(&code::EXTRACT_CHAIN_GAP, Location::whole(), message)
+            let fix = self
+                .doubt
+                .as_ref()
+                .map(|doubt| format!("Extract each archive on its own, and look for the files there: {doubt}."));
+            Finding { fix, ..Finding::new(&code::EXTRACT_CHAIN_GAP, Location::whole(), message) }
         });
         let doubt =
             self.doubt.clone().map(|doubt| Finding::new(&code::EXTRACT_CHAIN_DOUBTFUL, Location::whole(), doubt));

@@ -125,10 +125,8 @@ pub fn extract_salvaged(
         || Archive::of_volumes(std::iter::once(archive).chain(volumes).map(Archive::of_file).collect(), &read);
     let mut run = |open: &dyn Fn() -> Archive| job.run(ArchiveInput { archive: open(), again: Some(open) }, secrets);
 
-    let is_inside_layer = |error: &Finding| {
-        error.location.depth.0 > 0
-            && [&code::SOURCE_UNRECOGNISED, &code::SOURCE_NO_ARCHIVE, &code::WRAPPER_UNSUPPORTED].contains(&error.code)
-    };
+    let is_inside_layer =
+        |error: &Finding| error.location.depth.0 > 0 && ["mangled", "source", "wrapper"].contains(&error.code.area());
     let has_unknown_content = volumes.is_empty() && matches!(&*repair.damage, [only] if is_inside_layer(only));
     let result = match repair.result {
         Repaired::Nothing if has_unknown_content => Salvaged::Unchanged(Box::new(run(&|| original(&repair.old_file))?)),

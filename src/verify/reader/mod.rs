@@ -313,7 +313,7 @@ impl ArchiveReader {
                     }
                     let is_data =
                         matches!(kind, ContentKind::Ordinary | ContentKind::Unknown | ContentKind::Unsupported);
-                    if may_hold_anything && is_data {
+                    if may_hold_anything && (is_data || code == &code::SOURCE_OTHER_ARCHIVE) {
                         finding.severity = Severity::Warning;
                         finding.message = format!("the content was decoded, but not checked: {}", finding.message);
                     }

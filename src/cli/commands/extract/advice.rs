@@ -24,6 +24,8 @@ impl Advice {
         let without_command = |sentence| Self { sentence, command: None };
         let sentence = if has_error(has_better_remedy) {
             return Self::default();
+        } else if has_error(|error| error.code == &code::SALVAGE_UNPROVED) && !args.increments.is_empty() {
+            return without_command("To use this repaired archive, add `--severity salvage/unproved=warning`.");
         } else if has_error(is_salvageable) && !args.increments.is_empty() {
             return without_command("Run `veritar repair` on this archive, and use the new file in its place.");
         } else if args.salvage {
@@ -50,7 +52,8 @@ fn has_better_remedy(error: &Finding) -> bool {
 }
 
 fn is_unknown_content(error: &Finding) -> bool {
-    error.location.depth.0 > 0 && [&code::SOURCE_UNRECOGNISED, &code::SOURCE_NO_ARCHIVE].contains(&error.code)
+    error.location.depth.0 > 0
+        && [&code::SOURCE_UNRECOGNISED, &code::SOURCE_NO_ARCHIVE, &code::SOURCE_OTHER_ARCHIVE].contains(&error.code)
 }
 
 fn is_salvageable(error: &Finding) -> bool {

@@ -119,7 +119,7 @@ fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, re
         RepairChange::Bit(..) => "one bit was flipped back".to_owned(),
         RepairChange::Undone(undone, _) => undone.iter().map(Undone::description).collect::<Vec<_>>().join(", and "),
         RepairChange::Members(new) => {
-            if !args.paths.is_empty() {
+            if !args.paths.is_empty() && !args.are_paths_parts() {
                 text.row("note", "the next figures are for the entire archive, not only for the selected members");
             }
             text.rows("undone", new.undone.iter().map(Undone::description));
@@ -161,6 +161,9 @@ fn write_unreadable(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Fin
     let mut text = TextReport::new(AnsiColor::Red, "NOT EXTRACTED", &args.archive.name(), "nothing could be salvaged");
     text.rows("error", finished.damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
+    if finished.damage.iter().any(|error| error.location.depth.0 > 0 && error.code.area() == "tar") {
+        text.row("next", "if the content is not an archive, `veritar cat ARCHIVE > FILE` decodes it");
+    }
     // An inconclusive error, such as a missing passphrase, has a fix that lets a second attempt get further.
     let has_remedy = |error: &&Finding| error.code.on_error == OnError::Inconclusive && error.code.area() != "source";
     text.rows("next", finished.damage.iter().filter(has_remedy).take(1).map(|error| escaped_message(error.fix())));

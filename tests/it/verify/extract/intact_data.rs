@@ -127,6 +127,9 @@ fn unknown_content_is_decoded() {
     shell.ok("gzip -k disk.img; veritar cat disk.img.gz | cmp - disk.img; veritar extract disk.img.gz --to out; cmp {,out/}disk.img");
     let report = shell.fails("cp disk.img.gz a.tar.gz; veritar extract a.tar.gz --to tar", 3, &[]);
     shell.ok(&format!("{} || test $? = 3; cmp disk.img tar/a.tar", report.lines().last().unwrap()));
+    let report = shell.fails("(head -c 32768 /dev/zero; cat disk.img) | tee iso | gzip > iso.gz; veritar extract iso.gz --to zeros --salvage", 1, &[]);
+    assert!(report.contains("veritar cat"), "{report}");
+    shell.ok("cmp iso <(veritar cat iso.gz)");
     shell.fails("truncate -s -1 disk.img.gz; veritar extract disk.img.gz --to cut", 1, &[]);
 }
 
