@@ -5,8 +5,8 @@
 //!                                                    ├─► directory ─────► created now, metadata at the end
 //!                                                    └─► symbolic link ─► created at the end
 //! ```
-//! Two rules keep every write inside the directory. A path with `..` is refused. And no symbolic link exists until all
-//! other members have been written, so no path can lead through one. The final steps, which create these links and set
+//! Two rules keep every write inside the directory. A path with `..` is refused. And no symbolic link exists while any
+//! other member is being written, so no path can lead through one. The final steps, which create these links and set
 //! the metadata of directories, open each component of a path without following links.
 //!
 //! A [`Staging`] directory gives the result its final name.
