@@ -69,8 +69,8 @@ mod zip;
 pub use cpio::CpioVariant;
 pub use detect::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, RDB_HEADER_BYTES, SQL_HEAD_BYTES, SingleFile,
-    SqlProgram, Treatment, classify, detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump, rdb_version,
-    treatment,
+    SqlEngine, SqlProgram, Treatment, classify, detect_sql_dump, is_postgres_dump, is_sqlite, may_start_sql_dump,
+    rdb_version, treatment,
 };
 pub use pack::{
     ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, DiskDirectory, DiskFile, FileChange, FileStatus,

@@ -1,4 +1,4 @@
-//! Says whether backups can be restored, and rehearses the restore.
+//! Says whether backups can be restored.
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
@@ -18,10 +18,10 @@
 //!
 //! | module | main items | job |
 //! |---|---|---|
+//! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
 //! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
 //! | `results` | [`Results`], [`Partition`] | Stores results, so that runs can resume and share an audit. |
 //! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set or a series. |
-//! | `rehearse` | [`rehearse()`] | Restores backups into isolated engines, and compares what comes back. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
 //! # Example
@@ -58,48 +58,38 @@
 //!   [`PackedRecords`] until a report needs them.
 
 mod assessment;
-mod checks;
-mod clusters;
+mod cluster;
 mod error;
 mod freshness;
-mod history;
-mod images;
 mod losses;
-mod names;
+mod options;
 mod ordinary;
 mod packed;
+mod part;
 mod receipts;
 mod record;
-mod registries;
 mod rehearsals;
-mod rehearse;
+mod readiness;
+mod registry_origin;
 mod render;
 mod restore;
 mod results;
-mod selection;
 
-pub use assessment::{Audit, AuditOptions, BackupSet, PartKind, Readiness, audit, audit_with};
+pub use assessment::{Audit, audit, audit_with};
+pub use cluster::BackupSet;
 pub use error::AuditError;
 pub use freshness::Freshness;
-pub use ordinary::{Series, SeriesAudit, SeriesOptions, SkippedFile};
+pub use options::{AuditOptions, SeriesOptions, SkippedFile};
+pub use ordinary::{Series, SeriesAudit};
 pub use packed::{PackedRecord, PackedRecords, summarize};
+pub use part::{PartKind, is_named_like_cluster_backup};
+pub use readiness::Readiness;
 pub use receipts::{SeriesMember, add_receipts, ended_and_deleted, in_series, read_receipts, without_rejected};
 pub use record::{AuditedArchive, add_times};
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
-pub use rehearse::report::RehearsalRun;
-pub use rehearse::sandbox::missing_for_sandbox;
-pub use rehearse::source::open_directory;
-pub use rehearse::work_dir::WorkDir;
-pub use rehearse::{
-    Rehearsal, RehearsalOptions, VerifiedArchive, is_named_like_cluster_backup, rehearse, rehearsed_with_images,
-};
 pub use render::{
     AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
     write_restore_losses, write_restore_step,
 };
 pub use restore::{ClusterRestore, DtrPorts, PlannedRestoreStep, RestoreTarget};
 pub use results::{JOB_FILES, Partition, ReadSettings, Results, Role, Start};
-
-// Only the tests, benchmarks and fuzz targets use these.
-pub use rehearse::extract::{ExtractError, Extracted, extract_archive};
-pub use rehearse::swarm::compare_swarm;

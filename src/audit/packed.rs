@@ -20,8 +20,8 @@ use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Ru
 use veritar_history::{Census, Facts};
 
 use crate::assessment::Audit;
-use crate::checks::MAX_REPEATED;
 use crate::ordinary::Series;
+use crate::readiness::MAX_REPEATED;
 
 /// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.

@@ -8,7 +8,8 @@ use veritar_core::code::{self, Severity};
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
 use veritar_history::{BackupFile, BackupTime, TimeSource, date_in};
 
-use crate::assessment::{AuditOptions, PartKind};
+use crate::options::AuditOptions;
+use crate::part::PartKind;
 
 /// Conclusions that an audit draws from the report on an archive.
 pub trait AuditedArchive {

@@ -128,7 +128,7 @@ mod ucp;
 mod ucp_api;
 mod volume;
 
-pub use command::{CommandBackup, CommandOptions, command_series};
+pub use command::{CommandBackup, CommandOptions};
 pub use context::BackupContext;
 pub use dtr::{Dtr, DtrOptions, UcpTrust};
 pub use encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
@@ -137,6 +137,7 @@ pub use http::TrustedCas;
 pub use images::{ImageSource, Images, ImagesOptions};
 pub use kubernetes::KubernetesCluster;
 pub use msr::{Msr, MsrOptions, Orchestrator};
+pub use naming::command_series;
 pub use ping::{PingEvent, PingUrl};
 pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
 pub use product::{PlannedStep, Product, rules_for};

@@ -2,8 +2,6 @@
 
 use veritar_core::escaped_short;
 
-use crate::context::BackupContext;
-
 /// The maximum length of one part of a name. Three such parts still leave room for the time and the extensions.
 const MAX_PART_BYTES: usize = 50;
 
@@ -12,27 +10,27 @@ const MAX_PART_BYTES: usize = 50;
 const MAX_READABLE_BYTES: usize = 70;
 
 /// Joins the non-empty `parts` and the start time of the run with dashes. The result is one shell word.
-pub(crate) fn archive_name(parts: &[&str], context: &BackupContext) -> String {
+pub(crate) fn archive_name(parts: &[&str], start: &jiff::ZonedDateTime) -> String {
     let mut name = String::new();
     for part in parts.iter().filter(|part| !part.is_empty()) {
         name.push_str(&sanitize(part));
         name.push('-');
     }
-    name.push_str(&time_suffix(&context.now));
+    name.push_str(&time_suffix(start));
     name
 }
 
 /// Builds the archive name for a backup that the user has named, such as `shop-HOST-1631549510+0200`.
-pub(crate) fn named_archive_name(name: &str, context: &BackupContext) -> String {
-    let host_and_time = archive_name(&[&hostname()], context);
+pub(crate) fn named_archive_name(name: &str, start: &jiff::ZonedDateTime) -> String {
+    let host_and_time = archive_name(&[&hostname()], start);
     if name.is_empty() { host_and_time } else { format!("{}-{host_and_time}", readable(name)) }
 }
 
 /// Returns the name that the backup would have if it had started `seconds` later. Returns `None` if `name` does not end
 /// with the start time of the run.
-pub(crate) fn later_name(name: &str, context: &BackupContext, seconds: i64) -> Option<String> {
-    let later = context.now.checked_add(jiff::SignedDuration::from_secs(seconds)).ok()?;
-    Some(format!("{}{}", name.strip_suffix(&time_suffix(&context.now))?, time_suffix(&later)))
+pub(crate) fn later_name(name: &str, start: &jiff::ZonedDateTime, seconds: i64) -> Option<String> {
+    let later = start.checked_add(jiff::SignedDuration::from_secs(seconds)).ok()?;
+    Some(format!("{}{}", name.strip_suffix(&time_suffix(start))?, time_suffix(&later)))
 }
 
 fn time_suffix(time: &jiff::ZonedDateTime) -> String {
@@ -79,6 +77,11 @@ fn is_combining_mark(letter: char) -> bool {
     is_accent || is_devanagari_sign || is_thai_tone || is_kana_voicing
 }
 
+/// Returns the series name for the backup of a command on this host. For the name `shop`, it is `command/HOST/shop`.
+pub fn command_series(name: &str) -> String {
+    format!("command/{}/{name}", hostname())
+}
+
 pub(crate) fn hostname() -> String {
     escaped_short(rustix::system::uname().nodename().to_bytes())
 }
@@ -88,6 +91,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::context::BackupContext;
 
     #[test]
     fn readable_names_keep_letters_and_fit_the_limit() {
@@ -100,9 +104,9 @@ mod tests {
     fn archive_names_are_one_shell_word() {
         let now = jiff::Timestamp::new(1_631_549_510, 0).unwrap().in_tz("Europe/Berlin").unwrap();
         let context = BackupContext::new(Arc::default(), now, Arc::new(|_| {}));
-        assert_eq!(archive_name(&["images", "", "1a2b3c4d5e6f"], &context), "images-1a2b3c4d5e6f-1631549510+0200");
-        assert_eq!(archive_name(&["msr", "3.1+x/y z", "Öl\n"], &context), "msr-3.1+x_y_z-_l_-1631549510+0200");
-        assert_eq!(later_name("images-a-1631549510+0200", &context, 2).unwrap(), "images-a-1631549512+0200");
-        assert_eq!(later_name("given", &context, 2), None);
+        assert_eq!(archive_name(&["images", "", "1a2b3c4d5e6f"], &context.now), "images-1a2b3c4d5e6f-1631549510+0200");
+        assert_eq!(archive_name(&["msr", "3.1+x/y z", "Öl\n"], &context.now), "msr-3.1+x_y_z-_l_-1631549510+0200");
+        assert_eq!(later_name("images-a-1631549510+0200", &context.now, 2).unwrap(), "images-a-1631549512+0200");
+        assert_eq!(later_name("given", &context.now, 2), None);
     }
 }

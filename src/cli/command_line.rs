@@ -7,7 +7,7 @@ use super::args::audit::Audit;
 use super::args::inputs::Inputs;
 use super::commands::{
     backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair, restore,
-    rules, schema, series, status, unlock_swarm, verify,
+    restore_script, rules, schema, series, status, unlock_swarm, verify,
 };
 
 const EXAMPLES: &str = "\
@@ -118,12 +118,17 @@ pub(super) enum Command {
     /// Test a restore in temporary servers on this machine
     ///
     /// veritar restores the backups and compares the result with the archives. Afterwards, it removes the servers and
-    /// the restored data. It loads PostgreSQL dumps into the installed PostgreSQL, extracts ordinary files, and checks
-    /// SQLite databases. Only backups of Docker clusters, registries and etcd need root.
+    /// the restored data. It loads dumps into the installed PostgreSQL, MySQL, MariaDB or SQLite, extracts ordinary
+    /// files, and checks SQLite databases. Only backups of Docker clusters, registries and etcd need root.
     ///
     /// The servers have no network. By default, Docker engines cannot start containers, so the restored services do not
     /// run. With --with-ucp, veritar does start containers, because it runs UCP's own restore.
     Rehearse(Box<rehearse::RehearseArgs>),
+    /// Print the SQL that restores a dump into a new database
+    ///
+    /// veritar verifies the dump, and prints the script that `veritar rehearse` runs. The script creates the database
+    /// and the missing roles, and stops if it would replace existing data. Pipe it into psql, mariadb or mysql.
+    RestoreScript(Box<restore_script::RestoreScriptArgs>),
     /// Restore a cluster on this machine, step by step
     ///
     /// veritar runs the steps that `veritar audit` prints. It asks for confirmation before each step that changes
@@ -178,6 +183,7 @@ impl Command {
                 rules::RulesCommand::Init(args) => Inputs::new(&args.from, &args.reading),
                 _ => Inputs::default(),
             },
+            Self::RestoreScript(args) => Inputs::new(std::slice::from_ref(&args.dump), &args.reading),
             Self::Rehearse(args) => Inputs::new(&args.archives, &args.reading),
             _ => Inputs::default(),
         }

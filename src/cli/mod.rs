@@ -33,7 +33,7 @@ use args::typing_errors;
 use command_line::{Args, Command};
 use commands::{
     audit, backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair,
-    restore, rules, schema, series, status, unlock_swarm, verify,
+    restore, restore_script, rules, schema, series, status, unlock_swarm, verify,
 };
 use terminal::exit::{CliError, Exit};
 use terminal::{core_dumps, output};
@@ -112,6 +112,7 @@ fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
         Command::Series(args) => series::run(&args),
         Command::Prune(args) => prune::run(&args),
         Command::Rehearse(args) => rehearse::run(&args),
+        Command::RestoreScript(args) => restore_script::run(&args),
         Command::Restore(args) => restore::run(&args),
         Command::UnlockSwarm(args) => unlock_swarm::run(&args),
         Command::Explain(args) => explain::run(&args),

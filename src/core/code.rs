@@ -1708,15 +1708,19 @@ codes! {
     REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning, Fail,
         "the restore was rehearsed with a different version",
         "A restore with the version that wrote the backup may have a different result. Docker only supports a restore with that version.",
-        "Install the version that wrote the backup. For Docker, you can also give the path of that version's `dockerd` with `--dockerd`. For PostgreSQL, you can add that version's programs to `PATH`.";
+        "Install the version that wrote the backup. For Docker, you can also give the path of that version's `dockerd` with `--dockerd`. For a database, you can add that version's programs to `PATH`.";
     REHEARSE_PREREQUISITE = "rehearse/prerequisite", Info, Fail,
         "a restore needs something that the dump does not create",
         "A dump of one database does not contain roles, tablespaces or the files of extensions. A restore to a new server reports errors if they are missing.",
         "Create or install them before you restore. To back up roles and tablespaces, also run `pg_dumpall --globals-only`.";
     REHEARSE_SQL_ERROR = "rehearse/sql-error", Error, Fail,
         "the database server reported an error during the restore",
-        "A real restore would report the same error and continue, leaving out rows, constraints or other objects.",
+        "A real restore would stop at the same error. If it continues, it leaves out rows, constraints or other objects.",
         "Correct the cause in the original database, and run the backup again. To see the full error, restore the dump on a test server.";
+    REHEARSE_ORPHANS = "rehearse/orphaned-rows", Warning, Fail,
+        "restored rows refer to missing rows",
+        "MySQL does not check foreign keys during a restore. Either the original database has such rows too, or its tables were dumped at different moments.",
+        "Check the foreign keys in the original database. Dump with `--single-transaction`, and do not leave out rows with `--where`.";
     REHEARSE_UNCONFIRMED = "rehearse/unconfirmed", Error, Inconclusive,
         "the result of the restore could not be confirmed",
         "A rehearsal passes only if the whole backup was loaded and every error would have been noticed. A crash, or a dump that was edited, can prevent this.",

@@ -32,6 +32,7 @@ mod calendar;
 mod census;
 mod fields;
 pub mod document;
+mod database;
 mod facts;
 mod loss;
 mod order;

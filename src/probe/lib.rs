@@ -103,8 +103,8 @@ pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
 pub use sql_dump::{
-    CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName,
-    has_dump_end_marker,
+    Account, Adjustment, ClientOutline, ClientOutlineReader, ClientTable, CreatedDatabase, CreatedTablespace,
+    DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName, has_dump_end_marker,
 };
 pub use sqlite::{DatabaseLog, LogKind, LogReader, SqliteDatabases, TaggedMember};
 

@@ -125,12 +125,11 @@ impl ReadArchive {
         let layers = layers(read.layers, format);
         verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
         let parts = self.split.iter().filter(|_| !layers.is_empty()).flat_map(|split| split.parts());
+        let (databases, other_databases) =
+            format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
         let contents = Contents {
             counts: format.map(|_| verified.counts),
-            databases: match format {
-                None | Some(Format::File) => Vec::new(),
-                Some(_) => verified.databases.into_reported(&evaluation.rule_sets),
-            },
+            databases,
             parts: parts.map(|part| part.name().to_owned()).collect(),
         };
 
@@ -160,7 +159,7 @@ impl ReadArchive {
         }
         #[cfg(not(feature = "parity"))]
         drop((self.location, self.records, self.directories));
-        Verification { outcome, contents, facts: Facts { losses, harmless, ..structure } }
+        Verification { outcome, contents, facts: Facts { losses, harmless, other_databases, ..structure } }
     }
 
     /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.

@@ -20,6 +20,7 @@ mod envelope;
 mod io;
 mod probe;
 mod project;
+mod rehearse;
 mod report;
 mod rule;
 mod support;

@@ -18,6 +18,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "order",
             "text_or_bytes",
             "fields",
+            "database",
             "census",
             "baseline",
             "facts",
@@ -28,6 +29,29 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
     ),
     ("rule/", "crate::", &["extraction"]),
     ("verify/", "crate::", &["document", "digest", "compare", "records", "parity", "error"]),
+    (
+        "backup/",
+        "crate::",
+        &["naming", "run", "encrypt", "publish", "series", "error", "context", "product", "product_file", "receipt"],
+    ),
+    (
+        "audit/",
+        "crate::",
+        &[
+            "part",
+            "options",
+            "readiness",
+            "record",
+            "losses",
+            "registry_origin",
+            "restore",
+            "cluster",
+            "ordinary",
+            "assessment",
+            "packed",
+            "render",
+        ],
+    ),
     ("cli/", "crate::cli::", &["terminal", "args", "read", "reports", "commands"]),
 ];
 

@@ -16,6 +16,7 @@ mod export;
 mod name;
 mod redis;
 mod sql_dump;
+mod sql_engine;
 mod sql_words;
 mod treatment;
 
@@ -26,6 +27,7 @@ pub(crate) use export::EXPORT_PATH;
 pub use name::{ExpectedContent, FileName};
 pub use redis::{RDB_HEADER_BYTES, rdb_version};
 pub use sql_dump::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump, may_start_sql_dump};
+pub use sql_engine::SqlEngine;
 pub use treatment::{ContentOrigin, Treatment, treatment};
 
 /// A backup that is a single file instead of an archive.

@@ -8,37 +8,37 @@ use veritar_history::{BackupTime, ChainLink, Facts, Level, SeriesPosition, TimeS
 
 use super::grouping::{File, Group, Member};
 use super::renamed;
-use crate::assessment::AuditOptions;
+use crate::options::AuditOptions;
 use crate::record::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 
 /// One run of a backup job.
 #[derive(Debug)]
-pub(super) struct Backup {
-    pub(super) path: String,
+pub(crate) struct Backup {
+    pub(crate) path: String,
     /// The index of the record, or `None` if the file was not verified.
-    pub(super) record: Option<usize>,
-    pub(super) condition: Condition,
+    pub(crate) record: Option<usize>,
+    pub(crate) condition: Condition,
     /// Whether the archive has a warning that it may have lost data. It can pass all the same.
-    pub(super) may_have_lost_data: bool,
+    pub(crate) may_have_lost_data: bool,
     /// The members with bad content, if the archive around them is intact.
-    pub(super) bad_members: Vec<String>,
-    pub(super) time: Option<BackupTime>,
+    pub(crate) bad_members: Vec<String>,
+    pub(crate) time: Option<BackupTime>,
     /// The size of the file.
-    pub(super) bytes: u64,
+    pub(crate) bytes: u64,
     /// The size before compression. It is only known for an intact archive.
-    pub(super) content_bytes: Option<u64>,
+    pub(crate) content_bytes: Option<u64>,
     /// The size by which backups are compared. It leaves out volatile content, if that is known.
-    pub(super) compared_bytes: Option<u64>,
-    pub(super) is_incremental: bool,
-    pub(super) is_deleted: bool,
+    pub(crate) compared_bytes: Option<u64>,
+    pub(crate) is_incremental: bool,
+    pub(crate) is_deleted: bool,
     /// The number in the receipt, and a name for the backups whose numbers can be compared with it.
-    pub(super) sequence: Option<(String, u64)>,
+    pub(crate) sequence: Option<(String, u64)>,
     newest_member: Option<Timestamp>,
 }
 
 /// The result of verifying a backup.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Condition {
+pub(crate) enum Condition {
     /// The archive was read to its end, and passes in everything except that it may have no rules.
     Intact,
     Failed(Problem),
@@ -48,10 +48,10 @@ pub(super) enum Condition {
 
 /// The reason why a backup is not known to be intact.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Problem {
-    pub(super) reason: String,
+pub(crate) struct Problem {
+    pub(crate) reason: String,
     /// The next step, if the verification has named one.
-    pub(super) fix: Option<String>,
+    pub(crate) fix: Option<String>,
 }
 
 impl Condition {
@@ -104,7 +104,7 @@ impl Condition {
         }
     }
 
-    pub(super) fn as_str(&self) -> &'static str {
+    pub(crate) fn as_str(&self) -> &'static str {
         match self {
             Self::Intact => "intact",
             Self::Failed(_) => "failed",
@@ -130,7 +130,7 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
     Some(members)
 }
 
-pub(super) fn warns_of_data_loss(finding: &Finding) -> bool {
+pub(crate) fn warns_of_data_loss(finding: &Finding) -> bool {
     finding.warning_code().is_some_and(suggests_data_loss)
 }
 
@@ -174,15 +174,15 @@ impl Backup {
         }
     }
 
-    pub(super) fn start(&self) -> Option<Timestamp> {
+    pub(crate) fn start(&self) -> Option<Timestamp> {
         self.time.map(|time| time.start)
     }
 
-    pub(super) fn cautious_time(&self) -> Option<BackupTime> {
+    pub(crate) fn cautious_time(&self) -> Option<BackupTime> {
         Some(self.time?.cautious(self.newest_member))
     }
 
-    pub(super) fn position(&self) -> SeriesPosition<'_> {
+    pub(crate) fn position(&self) -> SeriesPosition<'_> {
         SeriesPosition {
             numbered: self.sequence.as_ref().map(|(scope, number)| (&**scope, *number)),
             taken: self.start(),
@@ -190,13 +190,13 @@ impl Backup {
     }
 
     /// Returns the escaped file name. If only the directory has the date, that directory is included.
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         let (name, directory) = (base_name_str(&self.path), base_name_str(parent_path_str(&self.path)));
         let needs_directory = date_in(name).is_none() && date_in(directory).is_some();
         escaped_short(if needs_directory { format!("{directory}/{name}") } else { name.to_owned() }.as_bytes())
     }
 
-    pub(super) fn time_text(&self) -> String {
+    pub(crate) fn time_text(&self) -> String {
         let Some(BackupTime { start, source, .. }) = self.time else { return "an unknown time".to_owned() };
         let format = match source {
             TimeSource::Stated | TimeSource::Clock => "%Y-%m-%d %H:%M UTC",
@@ -219,7 +219,7 @@ fn accepts_exclusions(options: &AuditOptions) -> bool {
 }
 
 /// Returns the backups of a series, oldest first.
-pub(super) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
+pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
     // A job that is still running has not failed. It only counts if the series has no finished backup.
     let is_finished = |member: &&Member<'_>| !renamed::is_being_written(member.file, options.restore_time);
     let members = || group.members.iter().filter(|member| !member.had_name_in(&options.series.ignored));

@@ -17,9 +17,10 @@ use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::trends::{self, Decline, PERCENT};
 use super::{Series, contents};
-use crate::assessment::{AuditOptions, Readiness};
-use crate::checks::{MAX_REPEATED, repeated};
 use crate::losses::{self, Censuses};
+use crate::options::AuditOptions;
+use crate::readiness::Readiness;
+use crate::readiness::{MAX_REPEATED, repeated};
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;

@@ -7,7 +7,7 @@ use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::directory_words;
 
 use super::grouping::{File, Group};
-use crate::assessment::PartKind;
+use crate::part::PartKind;
 
 /// The number of components at the end of a path that can name a product, as in `dtr/2026/12/21/images.tar`.
 const NEAREST_COMPONENTS: usize = 5;

@@ -20,7 +20,7 @@ const MAX_PER_KIND: usize = 4;
 
 /// The lost and the largest items of a series over time.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(super) struct SeriesContents {
+pub(crate) struct SeriesContents {
     /// The latest intact backups, oldest first.
     archives: Vec<String>,
     items: Vec<ItemHistory>,
@@ -38,7 +38,7 @@ struct ItemHistory {
 }
 
 /// Returns the intact backups whose censuses can be compared, up to the newest that exists.
-pub(super) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
+pub(crate) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
     // An archive that is only named like an incremental one does not say which files it leaves out.
     let shows_all_files = |backup: &Backup| {
         let facts = backup.record.and_then(|index| records.get(index)).map(ArchiveRecord::facts).unwrap_or_default();
@@ -50,7 +50,7 @@ pub(super) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> 
     intact
 }
 
-pub(super) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {
+pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {
     let latest = backups.iter().skip(backups.len().saturating_sub(MAX_BACKUPS)).filter(|_| backups.len() > 1);
     let (archives, censuses): (Vec<String>, Vec<Census>) =
         latest.filter_map(|backup| Some((backup.path.clone(), censuses(backup.record?)?))).unzip();

@@ -13,7 +13,7 @@ use veritar_history::{
 };
 
 use super::{SkippedFile, renamed, unread};
-use crate::assessment::AuditOptions;
+use crate::options::AuditOptions;
 
 /// The maximum length of [`Group::label`]. PostgreSQL allows 63 bytes for the name of a database that is derived from
 /// it.

@@ -1,7 +1,7 @@
 //! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
 //!
 //! ```text
-//! records ──► grouping ──► cluster_signs ──► backup ──┬─► chain_gaps ─┬─► checks ──► text, json
+//! records ──► grouping ──► cluster_signs ──► backup ──┬─► chain_gaps ─┬─► checks
 //!                                                     └─► trends ─────┘
 //! ```
 //! A *series* is the recurring backups of one thing. A *record* is the JSON report on a verified archive, and is
@@ -13,9 +13,7 @@ mod checks;
 mod cluster_signs;
 mod contents;
 mod grouping;
-mod json;
 mod renamed;
-mod text;
 mod trends;
 mod unread;
 
@@ -27,16 +25,16 @@ use veritar_core::{Finding, Location, escaped_short, human_duration, shell_quote
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Loss, strays, suggests_data_loss};
 
-use crate::assessment::{AuditOptions, Readiness};
 use crate::losses::Censuses;
+use crate::options::{AuditOptions, SeriesOptions, SkippedFile};
+use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
 use crate::restore::{DatabaseNames, PlannedRestoreStep};
-use backup::{Backup, Condition};
 use cluster_signs::ClusterSign;
 use grouping::Group;
 
-pub(crate) use json::SeriesDocument;
-pub(crate) use text::write_series;
+pub(crate) use backup::{Backup, Condition};
+pub(crate) use contents::SeriesContents;
 
 /// The warnings that even a quiet audit prints.
 const ALARMING_WARNINGS: [&Code; 6] = [
@@ -47,34 +45,6 @@ const ALARMING_WARNINGS: [&Code; 6] = [
     &code::AUDIT_TIME_UNKNOWN,
     &code::AUDIT_UNGROUPED,
 ];
-
-/// The options of an audit that only apply to series.
-#[derive(Debug, Clone, Default)]
-pub struct SeriesOptions {
-    /// Whether the series count for the verdict even if the audit is about a cluster.
-    pub counts_all: bool,
-    /// The names of the series to leave out.
-    pub ignored: Vec<String>,
-    /// The names of the series that are not the backups of a cluster, although their file names suggest that.
-    pub not_clusters: Vec<String>,
-    /// The files that were found but not verified. Each may be what a failed backup has left.
-    pub skipped: Vec<SkippedFile>,
-    /// The names of the deleted archives whose series the user has ended.
-    pub ended: BTreeSet<String>,
-    /// The options with which the restore steps decrypt archives. If this is empty, veritar asks for the passphrase.
-    pub secret_options: String,
-}
-
-/// A file that was not verified, because `veritar backup` has rejected it or because it does not look like a backup.
-#[derive(Debug, Clone)]
-pub struct SkippedFile {
-    /// The name of the file, spelled like the `source` of a record.
-    pub path: String,
-    /// When the file was last modified.
-    pub modified: Option<Timestamp>,
-    /// The size of the file.
-    pub bytes: u64,
-}
 
 /// The part of an audit that is about series.
 #[derive(Debug, Default)]
@@ -88,9 +58,9 @@ pub struct SeriesAudit {
     /// The files that are not backups, and belong to no series.
     pub(crate) other_files: Vec<String>,
     /// The names of the series that were not checked, each with the reason.
-    left_out: Vec<(String, &'static str)>,
+    pub(crate) left_out: Vec<(String, &'static str)>,
     /// The series whose unreadable archives were taken for a cluster, although only their names suggest one.
-    guessed_clusters: Vec<String>,
+    pub(crate) guessed_clusters: Vec<String>,
     /// The record indexes of the counted archives that pass although no rules match them.
     accepted: BTreeSet<usize>,
 }
@@ -146,16 +116,16 @@ pub struct Series {
     /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
     label: String,
     /// All backups, including deleted ones, oldest first.
-    backups: Vec<Backup>,
+    pub(crate) backups: Vec<Backup>,
     /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
-    to_restore: Vec<usize>,
+    pub(crate) to_restore: Vec<usize>,
     /// The items of earlier backups that the newest intact one lacks.
-    losses: Vec<Loss>,
-    contents: Option<contents::SeriesContents>,
+    pub(crate) losses: Vec<Loss>,
+    pub(crate) contents: Option<SeriesContents>,
     /// The usual number of days between two backups, if they follow a schedule.
-    interval_days: Option<i64>,
+    pub(crate) interval_days: Option<i64>,
     /// The age that the newest backup may have, or `None` if its age was not checked.
-    max_age: Option<SignedDuration>,
+    pub(crate) max_age: Option<SignedDuration>,
 }
 
 impl Series {
@@ -177,31 +147,31 @@ impl Series {
         }
     }
 
-    fn existing(&self) -> impl DoubleEndedIterator<Item = &Backup> {
+    pub(crate) fn existing(&self) -> impl DoubleEndedIterator<Item = &Backup> {
         self.backups.iter().filter(|backup| !backup.is_deleted)
     }
 
-    fn newest(&self) -> Option<&Backup> {
+    pub(crate) fn newest(&self) -> Option<&Backup> {
         self.existing().next_back()
     }
 
-    fn restored(&self) -> impl Iterator<Item = &Backup> {
+    pub(crate) fn restored(&self) -> impl Iterator<Item = &Backup> {
         self.to_restore.iter().filter_map(|position| self.backups.get(*position))
     }
 
     /// Returns the archive that a restore uses in place of the newest one, if it cannot use that.
-    fn fallback(&self) -> Option<&Backup> {
+    pub(crate) fn fallback(&self) -> Option<&Backup> {
         self.restored().last().filter(|restored| self.newest().is_some_and(|newest| newest.path != restored.path))
     }
 
     /// Returns the longest time for which a restore at `now` can lose changes.
-    fn lost_time(&self, now: Timestamp) -> Option<SignedDuration> {
+    pub(crate) fn lost_time(&self, now: Timestamp) -> Option<SignedDuration> {
         let start = self.restored().last()?.start()?;
         Some(now.duration_since(start)).filter(|lost| !lost.is_negative())
     }
 
     /// Describes what a restore at `now` loses. Returns `None` if the series is ready, or if that cannot be said.
-    fn loss(&self, now: Timestamp) -> Option<String> {
+    pub(crate) fn loss(&self, now: Timestamp) -> Option<String> {
         let Some(restored) = self.restored().last() else {
             if let Some(backup) = self.existing().rfind(|backup| !backup.bad_members.is_empty()) {
                 let members = match backup.bad_members.as_slice() {
@@ -227,7 +197,7 @@ impl Series {
         Some(format!("all changes after {}{length}{}", restored.time_text(), more.unwrap_or_default()))
     }
 
-    fn steps(
+    pub(crate) fn steps(
         &self,
         records: &[ArchiveRecord],
         options: &SeriesOptions,

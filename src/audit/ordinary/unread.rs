@@ -7,7 +7,7 @@ use veritar_history::Schedule;
 
 use super::grouping::{File, Group};
 use super::renamed::is_describing_suffix;
-use crate::assessment::AuditOptions;
+use crate::options::AuditOptions;
 
 /// A series of files that are all smaller than this more likely consists of notes or markers.
 const MIN_BYTES: u64 = 16 << 10;

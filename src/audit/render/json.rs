@@ -9,9 +9,12 @@ use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
 
-use crate::assessment::{Audit, PartKind, Readiness};
-use crate::ordinary::{SeriesAudit, SeriesDocument};
+use super::series_json::SeriesDocument;
+use crate::assessment::Audit;
+use crate::ordinary::SeriesAudit;
 use crate::packed::PackedRecords;
+use crate::part::PartKind;
+use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
 use crate::restore::{DatabaseNames, PlannedRestoreStep};
 
@@ -239,9 +242,9 @@ struct Part<'a> {
 }
 
 impl<'a> BackupSet<'a> {
-    fn of(set: &'a crate::assessment::BackupSet, records: &'a [ArchiveRecord]) -> Self {
+    fn of(set: &'a crate::cluster::BackupSet, records: &'a [ArchiveRecord]) -> Self {
         let (from, to) = set.period(records);
-        let part = |part: &crate::assessment::Part| Part::of(part, records);
+        let part = |part: &crate::part::Part| Part::of(part, records);
         let steps = |steps: Vec<PlannedRestoreStep>| steps.into_iter().map(RestoreStep::from).collect();
         Self {
             verdict: set.verdict.as_str(),
@@ -298,7 +301,7 @@ impl From<PlannedRestoreStep> for RestoreStep {
 }
 
 impl<'a> Part<'a> {
-    fn of(part: &crate::assessment::Part, records: &'a [ArchiveRecord]) -> Self {
+    fn of(part: &crate::part::Part, records: &'a [ArchiveRecord]) -> Self {
         let record = part.archive.and_then(|index| records.get(index));
         Self {
             part: part.kind.as_str(),

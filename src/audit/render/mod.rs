@@ -2,13 +2,15 @@
 
 mod json;
 mod parts;
+mod series_text;
+mod series_json;
 mod text;
 
 use serde_json::Value;
 use veritar_history::document::Overall;
 use veritar_report::{Headline, schema_of};
 
-use crate::assessment::Readiness;
+use crate::readiness::Readiness;
 
 pub(crate) use json::AuditDocument;
 pub use json::{RestoreStep, audit_document};

@@ -9,7 +9,8 @@ use veritar_core::{escaped, escaped_message};
 use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
 
-use crate::assessment::{BackupSet, Part, PartStatus};
+use crate::cluster::BackupSet;
+use crate::part::{Part, PartStatus};
 use crate::record::AuditedArchive as _;
 
 pub(super) const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";

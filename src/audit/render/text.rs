@@ -10,8 +10,10 @@ use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, h
 use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
-use crate::assessment::{Audit, BackupSet, Readiness};
-use crate::ordinary::write_series;
+use super::series_text::write_series;
+use crate::assessment::Audit;
+use crate::cluster::BackupSet;
+use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
 use crate::render::RestoreStep;
 use crate::render::parts::{TIME_FORMAT, write_parts};
@@ -431,7 +433,8 @@ mod tests {
     use veritar_history::document::{ReceiptSummary, Rule};
 
     use super::*;
-    use crate::assessment::{AuditOptions, audit};
+    use crate::assessment::audit;
+    use crate::options::AuditOptions;
 
     fn swarm(cluster: &str, ended: bool) -> ArchiveRecord {
         let captures = [("cluster".into(), cluster.into())].into();

@@ -1,7 +1,7 @@
-//! Builds the steps that load extracted dumps into PostgreSQL, MariaDB, SQLite and etcd.
+//! Builds the steps that load extracted dumps into their servers.
 //!
-//! Each step stops at the first error. It restores into a new database. Some dumps choose their databases themselves,
-//! and may drop them first. The step then refuses a server on which that would destroy data.
+//! The steps for PostgreSQL and MySQL run the output of `veritar restore-script`, which a rehearsal runs too. Each step
+//! stops at the first error, and never replaces existing data.
 
 use std::collections::BTreeMap;
 
@@ -12,34 +12,6 @@ use super::{PlannedRestoreStep, stop_if};
 
 /// The maximum length of the part of a new name that comes from the dump. PostgreSQL allows 63 bytes in total.
 const MAX_NAME_CHARS: usize = 45;
-
-/// `-X` ignores the user's `.psqlrc`, which could switch `ON_ERROR_STOP` off again.
-const PSQL: &str = "psql -X -q -v ON_ERROR_STOP=1";
-
-/// Prints the roles that own objects or have privileges in the SQL that it reads.
-const FIND_ROLES: &str =
-    r#"sed -nE 's/^(ALTER .* OWNER|ALTER DEFAULT .*|GRANT .*) TO (\w+|"[[:alnum:] _.@-]+")( WITH .*)?;$/\2/p'"#;
-
-/// Turns the name of each role into a command for psql that creates the role if it is missing.
-const CREATE_ROLES: &str = r"sed '/^PUBLIC$/d; s/.*/SELECT $$CREATE ROLE &$$ WHERE to_regrole($$&$$) IS NULL \\gexec/'";
-
-/// Removes what `pg_dump --clean` writes before the first object. These statements fail in a new database, and with
-/// `--create` they would drop the existing one.
-const WITHOUT_CLEANING: &str = r"sed -E '1,/^-- .*Name: /{/^(DROP|ALTER) /d}'";
-
-/// Lists the databases of MySQL that have any content, apart from those of the server itself.
-const USED_DATABASES: &str = "SELECT name FROM (SELECT table_schema AS name FROM tables\n  \
-    UNION SELECT routine_schema FROM routines UNION SELECT event_schema FROM events) AS used\n  \
-    WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')";
-
-/// Reads the MySQL dump `$dump`, and sets two variables.
-///
-/// `$code` has the statements without comments, strings, rows and the queries of views. `$named` has a line for each
-/// database that a statement selects, creates or drops, or that qualifies a name. It has the line `?` for a statement
-/// whose target cannot be read, such as the client's `source` or a `USE` that continues in the next line.
-///
-/// The queries of views are kept if the dump has an event, because that runs by itself and can write through a view.
-const FIND_MYSQL_TARGETS: &str = include_str!("mysql_targets.sh");
 
 /// A dump or database in the directory that the first step has filled.
 pub(super) struct Dump {
@@ -66,11 +38,13 @@ pub(super) fn steps(dumps: &[Dump], names: &mut DatabaseNames) -> Vec<PlannedRes
         let name = new_name(dump, &mut names.0);
         let mut step = match dump.database.kind {
             DatabaseKind::PostgresServer => postgres_server(dump),
-            DatabaseKind::PostgresSql => postgres_sql(dump, &name),
-            DatabaseKind::PostgresCustom | DatabaseKind::PostgresDirectory => postgres_archive(dump, &name),
+            DatabaseKind::PostgresSql | DatabaseKind::PostgresCustom | DatabaseKind::PostgresDirectory => {
+                postgres(dump, &name)
+            }
             DatabaseKind::Mysql => mysql(dump, &name),
             DatabaseKind::SqliteSql => sqlite_sql(dump),
             DatabaseKind::EtcdSnapshot => etcd(dump),
+            DatabaseKind::RedisSnapshot => redis(dump),
             DatabaseKind::Sqlite => continue,
         };
         step.commands.splice(0..0, dump.unpack.clone());
@@ -103,118 +77,66 @@ fn postgres_needs(dump: &Dump) -> Vec<String> {
     )]
 }
 
-/// Returns the command that creates the missing roles of a dump. `script` is the command that prints its SQL.
-fn create_roles(script: &str) -> String {
-    format!("{script} |\n  {FIND_ROLES} |\n  sort -u | {CREATE_ROLES} |\n  {PSQL} -d postgres")
+/// Returns the commands that pipe the restore script of a dump into `client`.
+fn run_script(dump: &Dump, new_name: Option<&str>, client: &str) -> Vec<String> {
+    let option = new_name.map(|name| format!(" --database {name}")).unwrap_or_default();
+    vec!["set -o pipefail".to_owned(), format!("veritar restore-script {}{option} |\n  {client}", dump.path)]
 }
 
-const ROLES_WARNING: &str = "Roles that the dump needs and the server lacks are created without the right to log in.";
+/// `-X` ignores the user's `.psqlrc`.
+const PSQL: &str = "psql -X -q -d postgres";
 
-fn postgres_check(name: &str) -> Option<String> {
-    Some(format!("`psql -d {name} -c '\\dt *.*'` lists your tables"))
-}
-
-fn postgres_archive(dump: &Dump, name: &str) -> PlannedRestoreStep {
-    let path = &dump.path;
-    PlannedRestoreStep {
-        action: format!("Restore the PostgreSQL dump into the new database {name}"),
-        warning: Some(ROLES_WARNING),
-        needs: postgres_needs(dump),
-        commands: vec![
-            format!("createdb --template template0 {name}"),
-            create_roles(&format!("pg_restore --schema-only --file - {path}")),
-            format!("pg_restore --exit-on-error --dbname {name} {path}"),
-        ],
-        check: postgres_check(name),
-        ..PlannedRestoreStep::default()
-    }
-}
-
-fn postgres_sql(dump: &Dump, new_name: &str) -> PlannedRestoreStep {
-    let path = &dump.path;
+fn postgres(dump: &Dump, new_name: &str) -> PlannedRestoreStep {
+    // SQL states its database only if it was written with `--create`, in order to be restored under that name.
+    let keeps_name = |name: &&String| dump.database.kind == DatabaseKind::PostgresSql && *name != "postgres";
+    let own_name = dump.database.name.as_ref().filter(keeps_name).map(|name| escaped_short(name.as_bytes()));
     let mut needs = postgres_needs(dump);
-    let mut commands = Vec::new();
-    // Such a dump states its database only if it creates it. That fails if the database exists, which protects it.
-    let (name, connected_to) = match &dump.database.name {
-        Some(own_name) => {
-            let own_name = escaped_short(own_name.as_bytes());
-            needs.push(format!("no database {own_name} on that server, because the dump creates it"));
-            (own_name, "postgres")
-        }
-        None => {
-            commands.push(format!("createdb --template template0 {new_name}"));
-            (new_name.to_owned(), new_name)
-        }
-    };
-    commands.push(create_roles(&format!("cat {path}")));
-    commands.push(format!("{WITHOUT_CLEANING} {path} |\n  {PSQL} -d {connected_to}"));
+    needs.extend(own_name.iter().map(|name| format!("no database {name} on that server, because the dump creates it")));
+    let name = own_name.as_deref().unwrap_or(new_name);
     PlannedRestoreStep {
         action: format!("Restore the PostgreSQL dump into the new database {name}"),
-        warning: Some(ROLES_WARNING),
+        warning: Some("Roles that the dump needs and the server lacks are created without the right to log in."),
         needs,
-        commands,
-        check: postgres_check(&shell_quoted(&name)),
+        commands: run_script(dump, own_name.is_none().then_some(new_name), PSQL),
+        check: Some(format!("`psql -d {} -c '\\dt *.*'` lists your tables", shell_quoted(name))),
         ..PlannedRestoreStep::default()
     }
 }
 
 fn postgres_server(dump: &Dump) -> PlannedRestoreStep {
-    let query = |variable: &str, sql: &str| format!("{variable}=$(psql -X -At -d postgres -c \"{sql}\")");
     let mut needs = postgres_needs(dump);
     needs.push("no databases or tables on that server yet".to_owned());
     PlannedRestoreStep {
         action: "Restore the roles and databases of PostgreSQL into a new server".to_owned(),
         warning: Some("The passwords of the roles, including the superuser, become those of the old server."),
         needs,
-        commands: vec![
-            query("databases", "SELECT 1 FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1')"),
-            query("tables", "SELECT 1 FROM pg_stat_user_tables"),
-            stop_if(r#"test -n "$databases$tables""#, "this server already has data"),
-            query("user", "SELECT quote_ident(current_user)"),
-            // A new server has the role of its superuser, and nothing that `pg_dumpall --clean` would have to drop.
-            format!(
-                "sed -E -e '1,/^-- (Roles|Databases)$/{{/^DROP /d}}' -e \"/^CREATE ROLE $user;\\$/d\" {} |\n  \
-                 {PSQL} -d postgres",
-                dump.path
-            ),
-        ],
+        commands: run_script(dump, None, PSQL),
         check: Some("`psql -l` lists your databases".to_owned()),
         ..PlannedRestoreStep::default()
     }
 }
 
 fn mysql(dump: &Dump, name: &str) -> PlannedRestoreStep {
-    // `--skip-force` overrules an option file that tells the client to continue after errors. Such a file can also
-    // select a database, so a dump that selects its own begins in `information_schema`, which is read-only.
-    let load = |database: &str| format!(r#"mariadb --skip-force {database} < "$dump""#);
-
-    let commands = vec![
-        format!("dump={}", dump.path),
-        FIND_MYSQL_TARGETS.trim_end().to_owned(),
-        format!("existing=$(mariadb -N --raw --skip-table information_schema -e \"{USED_DATABASES}\")"),
-        // Only names in ASCII can be compared, because the dump and the client may use different character sets.
-        stop_if(
-            r#"test -n "$existing" && LC_ALL=C grep -qE '[?]|[^ -~]' <<< "$named""#,
-            "cannot tell which databases the dump writes to; use a server without databases",
-        ),
-        // A dump of all databases includes `mysql`, which every server has. It may replace that only on an unused one.
-        stop_if(
-            r#"test -n "$existing" && grep -Fix -e "$existing" -e mysql <<< "$named" | sort -u"#,
-            "the dump could overwrite these databases; use another server",
-        ),
-        format!(
-            "if grep -qiE '^USE\\b' <<< \"$code\"; then\n  {}\nelse\n  mariadb -e 'CREATE DATABASE {name}'\n  {}\nfi",
-            load("information_schema"),
-            load(name)
-        ),
-    ];
     PlannedRestoreStep {
         action: format!("Restore the MySQL or MariaDB dump into the new database {name}, or into those that it names"),
+        warning: Some("Missing definers of views and routines are created as locked accounts."),
         needs: vec![
             "a server, and access as an administrator; with MySQL's client, replace `mariadb` with `mysql`".to_owned(),
         ],
-        commands,
+        // `--skip-force` overrules an option file that tells the client to continue after errors.
+        commands: run_script(dump, Some(name), "mariadb --skip-force --max-allowed-packet=1G"),
         check: Some("`mariadb -e 'SHOW DATABASES'` lists the new databases".to_owned()),
+        ..PlannedRestoreStep::default()
+    }
+}
+
+fn redis(dump: &Dump) -> PlannedRestoreStep {
+    let directory = format!("{}.redis", dump.spare_path);
+    PlannedRestoreStep {
+        action: format!("Copy the Redis snapshot into the new data directory {directory}"),
+        warning: Some("With `appendonly yes`, Redis ignores the snapshot. Enable that setting only after the start."),
+        commands: vec![format!("mkdir {directory}"), format!("cp {} {directory}/dump.rdb", dump.path)],
+        check: Some(format!("`redis-server --dir {directory} --appendonly no` has your keys")),
         ..PlannedRestoreStep::default()
     }
 }

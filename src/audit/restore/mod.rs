@@ -31,9 +31,9 @@ pub use target::{DtrPorts, RestoreTarget};
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
-use crate::assessment::{Part, PartKind};
+use crate::part::{Part, PartKind};
 use crate::record::AuditedArchive as _;
-use crate::registries::{belongs_to_dtr, belongs_to_msr_3};
+use crate::registry_origin::{belongs_to_dtr, belongs_to_msr_3};
 
 /// A step of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -314,7 +314,7 @@ mod tests {
     use veritar_history::document::Rule;
 
     use super::*;
-    use crate::assessment::PartStatus;
+    use crate::part::PartStatus;
 
     #[test]
     fn placeholders_are_explained_for_mke_4() {

@@ -13,7 +13,7 @@ use super::archive::{self, RestorePath};
 use super::storage::{Storage, storage_member, unpack_images};
 use super::target::assumed;
 use super::{ClusterRestore, PlannedRestoreStep, stop_if};
-use crate::registries::msr_stack;
+use crate::registry_origin::msr_stack;
 
 /// The commands that differ between Kubernetes and Swarm.
 struct Installation {

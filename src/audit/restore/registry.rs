@@ -9,9 +9,9 @@ use super::PlannedRestoreStep;
 use super::archive::RestorePath;
 use super::storage::{recorded_path, storage_member, unpack_images};
 use super::target::assumed;
-use crate::assessment::PartKind;
+use crate::part::PartKind;
 use crate::record::AuditedArchive as _;
-use crate::registries::{archived_volume, belongs_to_dtr, belongs_to_msr_3};
+use crate::registry_origin::{archived_volume, belongs_to_dtr, belongs_to_msr_3};
 
 /// The storage directory in the official image of the registry.
 const DEFAULT_DIRECTORY: &str = "/var/lib/registry";

@@ -3,18 +3,15 @@
 //! A server never gets bytes that have not been verified, because `veritar extract` delivers the files only after the
 //! last checksum. Everything is restored under a new name, so no step replaces existing data.
 
-use veritar_archive::FileName;
+use std::path::Path;
+
 use veritar_core::{base_name_str, code, counted, escaped, human_bytes, shell_quoted};
 use veritar_history::Loss;
-use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
+use veritar_history::document::{ArchiveRecord, Database, DatabaseKind, is_generic_rule_set};
 
 use super::databases::{self, DatabaseNames, Dump};
 use super::download::{is_web, without_leading_dash};
 use super::{PlannedRestoreStep, archive};
-
-/// The rule sets whose backups need no program of a particular product. `none` describes any archive.
-const GENERIC_RULES: [&str; 8] =
-    ["none", "bbolt", "etcd-snapshot", "postgres-custom", "postgres-dump", "redis", "sql-dump", "sqlite"];
 
 /// Returns the steps that restore `archives`, which are a full backup and any incremental backups after it.
 ///
@@ -161,33 +158,14 @@ impl Plan<'_> {
 
     /// Returns the dumps and databases that the new directory has after the first step.
     fn dumps(&self, archive: &ArchiveRecord) -> Vec<Dump> {
-        let mut found = archive.databases.clone();
-        for rules in &archive.rules {
-            let captured = |name: &str| rules.captures.get(name).cloned();
-            let (kind, member) = match &*rules.id {
-                "postgres-dump" => {
-                    let root = rules.root.clone().and_then(|root| root.into_bytes().ok()).unwrap_or_default();
-                    (Some(DatabaseKind::PostgresDirectory), String::from_utf8(root).ok())
-                }
-                _ if format_of(archive) != "file" => continue,
-                "sql-dump" => (captured("program").and_then(|name| DatabaseKind::of_sql_program(&name)), None),
-                "postgres-custom" => (Some(DatabaseKind::PostgresCustom), None),
-                "sqlite" => (Some(DatabaseKind::Sqlite), None),
-                "etcd-snapshot" => (Some(DatabaseKind::EtcdSnapshot), None),
-                _ => continue,
-            };
-            let Some(kind) = kind else { continue };
-            let member = member.unwrap_or_else(|| extracted_name(archive.file_name()));
-            if kind == DatabaseKind::PostgresDirectory {
-                // The script in such a dump is only for people to read.
-                found.retain(|other| {
-                    other.member.strip_prefix(&member).is_none_or(|rest| rest.trim_matches('/') != "restore.sql")
-                });
-            }
-            let (name, version) = (captured("database"), captured("server_version"));
-            found.push(Database { member, kind, name, version, is_packed: false, is_empty: false });
+        let mut found = archive.all_databases();
+        if format_of(archive) == "file" {
+            found.iter_mut().for_each(|database| database.member = Database::extracted_name(archive.file_name()));
         }
-
+        // The script in a dump of the directory format is only for people to read.
+        let directories = found.iter().filter(|database| database.kind == DatabaseKind::PostgresDirectory);
+        let scripts: Vec<_> = directories.map(|dump| Path::new(&dump.member).join("restore.sql")).collect();
+        found.retain(|database| scripts.iter().all(|script| script != Path::new(&database.member)));
         // `pg_dumpall` creates the roles that other dumps need, so it comes first.
         found.sort_by_key(|database| database.kind);
         let is_whole_archive = |database: &Database| format_of(archive) == "file" || database.member.is_empty();
@@ -215,7 +193,7 @@ impl Plan<'_> {
         }
         let path = match database.kind {
             DatabaseKind::PostgresDirectory => own_directory.clone(),
-            _ => shell_quoted(&format!("{own_directory}/{}", extracted_name(&database.member))),
+            _ => shell_quoted(&format!("{own_directory}/{}", Database::extracted_name(&database.member))),
         };
         Dump { path, unpack: Some(unpack), spare_path: own_directory, stem, database }
     }
@@ -224,7 +202,7 @@ impl Plan<'_> {
     fn last_step(&self, archive: &ArchiveRecord, dumps: &[Dump]) -> Option<PlannedRestoreStep> {
         let directory = &self.directory;
         let mut needs = Vec::new();
-        if let Some(rules) = archive.rules.iter().find(|rules| !GENERIC_RULES.contains(&&*rules.id)) {
+        if let Some(rules) = archive.rules.iter().find(|rules| !is_generic_rule_set(&rules.id)) {
             needs.push(format!("this is a backup of a product ({}), so follow its manual if it has one", rules.title));
         }
         if dumps.iter().any(|dump| dump.database.is_at_limit(dumps.iter().map(|listed| &listed.database))) {
@@ -241,9 +219,4 @@ impl Plan<'_> {
         };
         Some(PlannedRestoreStep { action, needs, ..PlannedRestoreStep::default() })
     }
-}
-
-/// Returns the name that `veritar extract` gives a single file: `shop.sql` for `shop.sql.gz.gpg`.
-fn extracted_name(path: &str) -> String {
-    String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
 }

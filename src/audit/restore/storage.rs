@@ -5,7 +5,7 @@ use veritar_history::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
 use super::{ClusterRestore, PlannedRestoreStep};
-use crate::registries::archived_volume;
+use crate::registry_origin::archived_volume;
 
 /// A share is mounted here while the images are unpacked. `/mnt` could hide the archives.
 const SHARE_MOUNT: &str = "/run/veritar-share";

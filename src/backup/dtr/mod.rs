@@ -283,7 +283,7 @@ impl Product for Dtr {
         }
 
         let inspection = Inspection {
-            name: archive_name(&[self.name(), version.as_str(), &replica], context),
+            name: archive_name(&[self.name(), version.as_str(), &replica], &context.now),
             family: format!("dtr-{replica}"),
             facts,
             warnings,

@@ -214,7 +214,7 @@ impl Product for Images {
 
         let version = storage.version.as_deref().unwrap_or_default();
         let inspection = Inspection {
-            name: archive_name(&["images", version, &storage.owner], context),
+            name: archive_name(&["images", version, &storage.owner], &context.now),
             family: format!("images/{}", storage.series),
             facts,
             warnings: storage.warnings.clone(),

@@ -130,7 +130,7 @@ impl Msr {
 
         let namespace = escaped_short(namespace.as_bytes());
         let mut inspection = Inspection {
-            name: archive_name(&["msr", version, installation], context),
+            name: archive_name(&["msr", version, installation], &context.now),
             family: ["msr", kube_context.as_deref().unwrap_or_default(), &namespace, installation].join("/"),
             facts: vec![("image", image), ("installation", installation.clone()), ("namespace", namespace)],
             is_shared: true,
@@ -159,7 +159,7 @@ impl Msr {
         let image = api.image().unwrap_or_default();
         let version = image_version(image);
         let mut inspection = Inspection {
-            name: archive_name(&["msr", version, &task.stack], context),
+            name: archive_name(&["msr", version, &task.stack], &context.now),
             // A worker does not know the identifier of its Swarm, so the host tells installations apart.
             family: ["msr", &hostname(), &task.stack].join("/"),
             facts: vec![

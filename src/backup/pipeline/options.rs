@@ -100,6 +100,6 @@ impl BackupOptions {
     /// There are none if the user gave a name.
     pub(super) fn later_names(&self, inspection: &Inspection, context: &BackupContext) -> impl Iterator<Item = String> {
         let limit = if self.name.is_none() { MAX_SAME_SECOND } else { 0 };
-        (1..limit).map_while(move |seconds| later_name(&inspection.name, context, seconds))
+        (1..limit).map_while(move |seconds| later_name(&inspection.name, &context.now, seconds))
     }
 }

@@ -14,7 +14,7 @@ use veritar_history::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;
-use crate::command::command_series;
+use crate::naming::command_series;
 use crate::naming::{hostname, readable, sanitize};
 
 /// The name of the directory's lock file.

@@ -417,7 +417,7 @@ impl Product for Swarm {
             containers,
         });
         Ok(Inspection {
-            name: archive_name(&["swarm", &version, &host], context),
+            name: archive_name(&["swarm", &version, &host], &context.now),
             family: series,
             facts,
             warnings,

@@ -419,7 +419,7 @@ impl Product for Ucp {
             Some(cluster) => format!("ucp-{cluster}-{host}"),
             None => format!("ucp-{host}"),
         };
-        let name = archive_name(&[self.name(), version.as_str(), &engine.name], context);
+        let name = archive_name(&[self.name(), version.as_str(), &engine.name], &context.now);
         let has_selinux = self.options.selinux.unwrap_or_else(|| engine.has_selinux());
         self.inspected = Some(InspectedUcp { image, version, id, has_selinux, output });
         Ok(Inspection {

@@ -16,6 +16,7 @@ pub(crate) mod prune;
 pub(crate) mod rehearse;
 pub(crate) mod repair;
 pub(crate) mod restore;
+pub(crate) mod restore_script;
 pub(crate) mod rules;
 pub(crate) mod schema;
 pub(crate) mod series;

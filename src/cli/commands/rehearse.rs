@@ -5,31 +5,26 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
-use veritar_audit::{
-    PartKind, Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, history_error, in_series,
-    is_named_like_cluster_backup, missing_for_sandbox, open_directory, read_rehearsals, rehearse,
-    rehearsed_with_images, without_rejected,
-};
+use veritar_audit::{history_error, in_series, is_named_like_cluster_backup, read_rehearsals, without_rejected};
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_history::document::Overall;
 use veritar_history::{Grouping, TimeSource};
 use veritar_io::ArchivePath;
+use veritar_rehearse::{Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, rehearse_all};
 use veritar_report::{TextOutput, TextWriter, empty_directory};
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
-use veritar_verify::{Archive, FoundArchives, Progress, Verdict, Verification, VerifyOptions};
+use veritar_verify::{Archive, FoundArchives, Progress, Verification};
 
 use crate::cli::args::archive_path::path_parser;
-use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
-use crate::cli::args::secrets::{Secrets, SharedSecrets};
+use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::batch::{Batch, Verified};
+use crate::cli::read::restorable::{accepting_unknown_products, batch_of, open};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -76,10 +71,17 @@ pub(crate) struct RehearseArgs {
     /// be on this machine.
     #[arg(long, hide_short_help = true)]
     with_ucp: bool,
+
+    /// Load dumps even if this machine refuses the sandbox
+    ///
+    /// A dump can run commands. Use this option only in a container or CI runner that is discarded afterwards. veritar
+    /// still confines the servers as far as possible, and reports what was not isolated.
+    #[arg(long)]
+    disposable_container: bool,
     /// Fail if the restore takes longer than this
     ///
     /// Give a duration such as 90s, 15m or 2h. A number without a unit means days. A slower restore gives exit code 1.
-    /// The restore of a PostgreSQL dump is stopped at the limit.
+    /// The restore of a dump is stopped at the limit.
     #[arg(long, value_name = "DURATION", value_parser = values::duration)]
     max_duration: Option<Duration>,
     /// Append the result to this file
@@ -127,15 +129,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
 
     let started = Timestamp::now();
     clean_up(&work_parent)?;
-    let mut batch = Batch {
-        exclusions: Arc::default(),
-        archives,
-        records: GivenRecords::default(),
-        checksums: Arc::default(),
-        inside: Vec::new(),
-        options: verifying,
-        secrets: SharedSecrets::new(secrets),
-    };
+    let mut batch = batch_of(archives, verifying, secrets);
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
     let verified = verify_all(args, &mut batch);
     let signals = Signals::register()?;
@@ -143,12 +137,16 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         work_parent,
         dockerd: args.dockerd.clone(),
         with_ucp: args.with_ucp,
+        is_disposable: args.disposable_container,
         read: batch.options.read.clone(),
         checked_content: batch.options.judged_content.clone(),
         max_duration: args.max_duration,
         stop: Arc::clone(&signals.stop),
     };
-    let mut rehearsals = rehearse_all(batch.archives.iter().zip(verified).collect(), &batch, &options);
+    let openers: Vec<_> = batch.archives.iter().map(|path| move || open(path)).collect();
+    let archives = batch.archives.iter().zip(&verified).zip(&openers);
+    let archives = archives.map(|((path, verified), open)| verified_archive(path, verified, open)).collect();
+    let mut rehearsals = rehearse_all(archives, &options, &mut &batch.secrets);
     if let Some(signal) = signals.received() {
         output::print_error("cancelled; the restored data was deleted");
         return Ok(Exit::Signal(signal));
@@ -276,99 +274,6 @@ fn verify_all(args: &RehearseArgs, batch: &mut Batch) -> Vec<Verified> {
         verified.push(batch.verify_one(&path, as_typed.read.threads, &progress));
     }
     verified
-}
-
-/// Returns the options that `--allow-unknown` would give. Ordinary files can be restored without any rules for them.
-fn accepting_unknown_products(options: &VerifyOptions) -> VerifyOptions {
-    let mut options = options.clone();
-    if options.selection == RuleSelection::Auto {
-        options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
-        options.selection = RuleSelection::AutoOrLast;
-    }
-    options
-}
-
-/// Opens an archive again, or a directory that is a dump.
-fn open(path: &ArchivePath) -> Archive {
-    match path.file() {
-        Some(directory) if path.is_directory() => open_directory(directory),
-        _ => Archive::of(path),
-    }
-}
-
-/// Restores the archives in the order that the product manuals prescribe: Swarm, UCP, DTR, images.
-fn rehearse_all(
-    mut verified: Vec<(&ArchivePath, Verified)>,
-    batch: &Batch,
-    options: &RehearsalOptions,
-) -> Vec<Rehearsal> {
-    verified.sort_by_key(|(_, verified)| {
-        let outcome = verified.outcomes.as_ref().ok().and_then(|outcomes| outcomes.last());
-        let part = outcome.and_then(|outcome| PartKind::of_product(&outcome.rules.first()?.product));
-        // Archives that are not a part of a cluster come last.
-        (part.is_none(), part)
-    });
-
-    let openers: Vec<_> = verified.iter().map(|(path, _)| move || open(path)).collect();
-    let archives: Vec<Result<VerifiedArchive<'_>, Box<Rehearsal>>> =
-        verified.iter().zip(&openers).map(|((path, verified), open)| verified_archive(path, verified, open)).collect();
-    let passed: Vec<VerifiedArchive<'_>> =
-        archives.iter().flatten().filter(|archive| archive.outcome.verdict == Verdict::Pass).copied().collect();
-
-    let missing_for_root_sandbox = missing_for_sandbox(&[]);
-    let mut rehearsals = Vec::new();
-    // Rehearsing an archive of images also restores the DTR metadata that belongs to it. That combined result replaces
-    // the result of rehearsing the metadata alone.
-    let mut metadata_rehearsal = None;
-    for archive in archives {
-        if options.stop.load(Ordering::Relaxed) {
-            break;
-        }
-        let rehearsal = match archive {
-            Ok(archive) if archive.needs_root() && !missing_for_root_sandbox.is_empty() => {
-                let mut rehearsal = Rehearsal::new(&archive.outcome.source, "not read");
-                rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing_for_root_sandbox.join("; "));
-                rehearsal
-            }
-            Ok(archive) => {
-                let metadata = metadata_for(&archive, &passed);
-                let rehearsal = rehearse(archive, metadata, options, &mut &batch.secrets);
-                if let Some(metadata) = metadata {
-                    metadata_rehearsal = Some(rehearsed_with_images(metadata, &rehearsal));
-                }
-                rehearsal
-            }
-            Err(rehearsal) => *rehearsal,
-        };
-        rehearsals.push(rehearsal);
-    }
-
-    if let Some(metadata_rehearsal) = metadata_rehearsal
-        && let Some(rehearsal) = rehearsals.iter_mut().find(|rehearsal| rehearsal.source == metadata_rehearsal.source)
-    {
-        *rehearsal = metadata_rehearsal;
-    }
-    rehearsals
-}
-
-/// Finds the DTR metadata that belongs to an archive of images. The metadata is normally in the same directory. If that
-/// directory has none, metadata from another directory is used. In both cases, there must be exactly one candidate.
-fn metadata_for<'a>(images: &VerifiedArchive<'_>, archives: &[VerifiedArchive<'a>]) -> Option<VerifiedArchive<'a>> {
-    let part = |archive: &VerifiedArchive<'_>| PartKind::of_product(archive.product());
-    let directory = |archive: &VerifiedArchive<'_>| Path::new(&archive.outcome.source).parent().map(Path::to_owned);
-    let archives_of_part = |kind| archives.iter().filter(move |archive| part(archive) == Some(kind));
-    if part(images) != Some(PartKind::Images) {
-        return None;
-    }
-    let in_same_directory: Vec<_> =
-        archives_of_part(PartKind::Dtr).filter(|archive| directory(archive) == directory(images)).collect();
-    let anywhere: Vec<_> = archives_of_part(PartKind::Dtr).collect();
-    match (&in_same_directory[..], &anywhere[..]) {
-        ([metadata], _) => Some(**metadata),
-        // If there are several image archives, the metadata may belong to another registry.
-        ([], [metadata]) if archives_of_part(PartKind::Images).count() == 1 => Some(**metadata),
-        _ => None,
-    }
 }
 
 /// Returns the archive to restore. The error is a finished rehearsal that explains why the archive cannot be restored.

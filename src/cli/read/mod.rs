@@ -8,3 +8,4 @@ pub(crate) mod charset;
 pub(crate) mod inspect;
 pub(crate) mod member_source;
 pub(crate) mod search;
+pub(crate) mod restorable;

@@ -8,13 +8,19 @@ use std::borrow::Cow;
 use veritar_core::code::{self, Severity};
 
 use super::receipt_writing::REPORT_OMITTED;
-use super::{ArchiveRecord, Finding, Receipt};
+use super::{ArchiveRecord, Database, DatabaseKind, Finding, Receipt};
 use crate::facts::{ChainLink, Facts, LossSigns};
 
 /// The entry in [`ArchiveRecord::relaxed`] of an incremental backup whose warning the user has lowered to a note.
 const WARNING_LOWERED: &str = "tar/incremental lowered to info";
 
 impl ArchiveRecord {
+    /// Returns all dumps and databases, including the backup itself if it is one.
+    pub fn all_databases(&self) -> Vec<Database> {
+        let stated = self.facts.as_ref().map(|facts| facts.other_databases.clone()).filter(|others| !others.is_empty());
+        [self.databases.clone(), stated.unwrap_or_else(|| databases_by_rules(self))].concat()
+    }
+
     /// Returns the facts about the archive.
     pub fn facts(&self) -> Cow<'_, Facts> {
         match &self.facts {
@@ -33,6 +39,20 @@ impl Receipt {
         }
         self.archive_report().map(ArchiveRecord::facts).unwrap_or_default()
     }
+}
+
+fn databases_by_rules(record: &ArchiveRecord) -> Vec<Database> {
+    let is_single_file = record.layers.last().is_some_and(|layer| layer.format == "file");
+    let databases = record.rules.iter().filter_map(|rules| {
+        let captured = |name: &str| rules.captures.get(name).cloned();
+        let kind =
+            DatabaseKind::of_rule_set(&rules.id).or_else(|| DatabaseKind::of_sql_program(&captured("program")?))?;
+        let root = rules.root.clone().and_then(|root| root.into_bytes().ok()).unwrap_or_default();
+        let (member, name, version) = (String::from_utf8(root).ok()?, captured("database"), captured("server_version"));
+        let database = Database { member, kind, name, version, is_packed: false, is_empty: false };
+        (is_single_file || kind == DatabaseKind::PostgresDirectory).then_some(database)
+    });
+    databases.collect()
 }
 
 fn link(record: &ArchiveRecord) -> ChainLink {

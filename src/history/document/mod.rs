@@ -7,7 +7,6 @@
 mod archive;
 mod archive_origin;
 mod blobs;
-mod database;
 mod lineage;
 mod legacy;
 mod receipt;
@@ -24,18 +23,18 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
+pub use crate::database::{Database, DatabaseKind, is_generic_rule_set};
 pub use crate::text_or_bytes::TextOrBytes;
 pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
     ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
-pub use database::{Database, DatabaseKind};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_sizes::{is_much_smaller, is_representative, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
-pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredTable, Step};
+pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
 
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.

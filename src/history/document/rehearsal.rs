@@ -57,6 +57,27 @@ pub struct RehearsedArchive {
     /// The roles, tablespaces and extensions that a restore of the dumps needs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub prerequisites: Vec<Prerequisite>,
+    /// The databases that the dumps were restored into.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<RestoredDatabase>,
+    /// The things from which the servers were not isolated, because of `--disposable-container`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_isolated: Vec<String>,
+}
+
+/// The properties that a database has after its restore.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredDatabase {
+    /// The path of the dump, if it is a member of the archive.
+    pub member: Option<String>,
+    /// The original name, if the dump states it.
+    pub name: Option<String>,
+    /// The encoding or character set.
+    pub encoding: String,
+    /// The locale or collation by which text is sorted.
+    pub locale: String,
+    /// The names of its own settings.
+    pub settings: Vec<String>,
 }
 
 /// The rows of one table of a dump.

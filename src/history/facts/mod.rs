@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::census::Census;
+use crate::database::Database;
 
 pub use listing::{Listing, ListingReader};
 pub(crate) use signs::{LossSign, is_about_emptiness};
@@ -37,6 +38,15 @@ pub struct Facts {
     /// The codes of the signs that the user has declared harmless, by lowering them to `info`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub harmless: BTreeSet<String>,
+    /// The dumps and databases that the field `databases` does not list. An empty `member` is the backup itself.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "known_databases")]
+    pub other_databases: Vec<Database>,
+}
+
+/// Skips the databases whose kinds only a later release knows.
+fn known_databases<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<Database>, D::Error> {
+    let all = Vec::<serde_json::Value>::deserialize(deserializer)?;
+    Ok(all.into_iter().filter_map(|database| serde_json::from_value(database).ok()).collect())
 }
 
 /// The role of an archive in a chain of backups.

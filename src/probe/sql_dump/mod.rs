@@ -13,6 +13,7 @@
 //! A dump can also contain *messages*: errors or warnings that got into it because stderr was redirected to the file.
 
 mod charset;
+mod client;
 mod comments;
 mod contents;
 mod copy;
@@ -37,7 +38,7 @@ mod utf16;
 mod utf8;
 mod values;
 
-use veritar_archive::{SQL_HEAD_BYTES, SqlProgram, detect_sql_dump};
+use veritar_archive::{SQL_HEAD_BYTES, SqlEngine, SqlProgram, detect_sql_dump};
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, to_u64};
 
@@ -51,8 +52,12 @@ use script::ScriptReader;
 use statements::StatementReader;
 use stream_finder::StreamFinder;
 
+pub use client::{Account, ClientOutline, ClientOutlineReader, ClientTable};
 pub use end_marker::has_dump_end_marker;
-pub use outline::{CreatedDatabase, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName};
+pub use outline::{
+    Adjustment, CreatedDatabase, CreatedTablespace, DumpOutline, DumpedDatabase, DumpedTable, OutlineReader,
+    SqlStatement, TableName,
+};
 pub(crate) use shell_commands::ShellCommands;
 pub(crate) use utf8::Utf8Check;
 
@@ -126,6 +131,7 @@ pub(crate) struct SqlDumpProbe {
     is_unrecognised: bool,
     /// Whether the file may be a script of an application although it begins like a dump.
     may_be_script: bool,
+    exported_from: Option<SqlEngine>,
     narrowing: utf16::Narrowing,
 }
 
@@ -210,6 +216,9 @@ impl SqlDumpProbe {
         let utf8 = is_utf8.then(|| Utf8Check::starting_at(to_u64(offset)));
         let contents = DumpContents::new(start.program);
         let is_unknown = start.program == SqlProgram::Unknown && !self.is_one_of_several_files;
+        if is_unknown {
+            self.exported_from = SqlEngine::of_export(&head);
+        }
         let script = (is_unknown || self.may_be_script).then(ScriptReader::new);
         let mut dump = Dump { script, reader, contents, messages, utf8, shell_commands: ShellCommands::default() };
         if start.program == SqlProgram::PgDumpAll {
@@ -375,7 +384,12 @@ impl Probe for SqlDumpProbe {
         let has_known_header = dump.contents.program() != SqlProgram::Unknown;
         let script = dump.script.take().and_then(|script| script.finish(&self.tail));
         let has_rows_last = matches!(dump.contents.program(), SqlProgram::PgDump | SqlProgram::PgDumpAll);
-        result.sql = script.as_ref().map(|script| SqlTraits { has_known_header, has_rows_last, ..script.traits });
+        result.sql = script.as_ref().map(|script| SqlTraits {
+            has_known_header,
+            has_rows_last,
+            exported_from: self.exported_from,
+            ..script.traits
+        });
         if !has_known_header {
             cutoff = script.as_ref().and_then(|script| script.cutoff);
             result.tables = script.map(|script| Box::new(script.tables)).or(result.tables);

@@ -42,6 +42,8 @@ pub(super) enum DumpPart<'a> {
     Statement(&'a [u8]),
     /// The tokens of a statement for PostgreSQL, and the number of rows after its `VALUES`.
     Tokens(&'a [Token], u64),
+    /// The semicolon of the statement whose tokens follow. Only a reader of all tokens reports it.
+    Semicolon,
     /// The number of rows that followed the last `COPY`.
     CopiedRows(u64),
     /// The start of a last statement that has no semicolon.
@@ -331,6 +333,9 @@ impl StatementReader {
             b';' => {
                 // These are the last two bytes of `DELIMITER `.
                 let follows_delimiter_word = [before, last] == *b"R ";
+                if self.tokens.keeps_all_statements() {
+                    report(DumpPart::Semicolon, offset);
+                }
                 let Some(state) = self.end_statement(follows_delimiter_word, report) else { return };
                 state
             }

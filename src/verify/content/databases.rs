@@ -2,25 +2,22 @@
 
 use veritar_archive::SingleFile;
 use veritar_core::{Finding, MAX_PATH_BYTES, normalized};
-use veritar_history::document::{Database, DatabaseKind};
+use veritar_envelope::Format;
+use veritar_history::document::{Database, DatabaseKind, is_generic_rule_set};
 use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
-use veritar_rule::{ARCHIVE_ONLY, AppliedRuleSet};
-
-/// The rule sets that describe one dump or snapshot, which may be stored among other files.
-const SETS_OF_ONE_DUMP: [&str; 2] = [POSTGRES_DUMP_RULES, "etcd-snapshot"];
-
-const POSTGRES_DUMP_RULES: &str = "postgres-dump";
+use veritar_rule::AppliedRuleSet;
 
 /// Describes a member from the result of its probe. The path is left empty. Returns `None` for content that no known
 /// program restores, such as an SQL script that a person wrote.
 pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Database> {
     let fact = |name: &str| result.facts().iter().find(|(known, _)| known == name).map(|(_, value)| value.clone());
     let kind = match file {
-        SingleFile::SqlDump => DatabaseKind::of_sql_program(&fact("program")?)?,
-        SingleFile::PostgresDump => DatabaseKind::PostgresCustom,
-        SingleFile::Sqlite => DatabaseKind::Sqlite,
-        SingleFile::EtcdSnapshot if fact("writer")? == "etcd" => DatabaseKind::EtcdSnapshot,
-        SingleFile::EtcdSnapshot | SingleFile::RedisSnapshot | SingleFile::Export => return None,
+        SingleFile::SqlDump => match fact("program") {
+            Some(program) => DatabaseKind::of_sql_program(&program)?,
+            None => DatabaseKind::of_engine(result.sql?.exported_from?),
+        },
+        SingleFile::EtcdSnapshot if fact("writer")? != "etcd" => return None,
+        file => DatabaseKind::of_file(file)?,
     };
     Some(Database {
         member: String::new(),
@@ -34,16 +31,21 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
 
 /// Describes an inner archive that `pg_dump --format tar` wrote. The path is left empty.
 pub(super) fn from_inner_rules(rules: &[AppliedRuleSet], findings: &[Finding]) -> Option<Database> {
-    let is_at_top = |set: &&AppliedRuleSet| set.root.as_ref().is_none_or(Vec::is_empty);
-    let set = rules.iter().filter(is_at_top).find(|set| set.id == POSTGRES_DUMP_RULES)?;
+    let dump = rules.iter().filter_map(directory_dump).find(|dump| dump.member.is_empty())?;
+    Some(Database { is_packed: true, is_empty: findings.iter().any(|finding| means_no_data(finding.code)), ..dump })
+}
+
+/// Describes the dump in several files that a rule set has recognised.
+fn directory_dump(set: &AppliedRuleSet) -> Option<Database> {
+    let kind = DatabaseKind::of_rule_set(&set.id).filter(|kind| *kind == DatabaseKind::PostgresDirectory)?;
     let captured = |name: &str| set.captures.iter().find(|(known, _)| known == name).map(|(_, value)| value.clone());
     Some(Database {
-        member: String::new(),
-        kind: DatabaseKind::PostgresDirectory,
+        member: String::from_utf8(set.root.clone().unwrap_or_default()).ok()?,
+        kind,
         name: captured("database"),
         version: captured("server_version"),
-        is_packed: true,
-        is_empty: findings.iter().any(|finding| means_no_data(finding.code)),
+        is_packed: false,
+        is_empty: false,
     })
 }
 
@@ -64,17 +66,30 @@ impl DatabaseList {
         self.0.push(Database { member, ..database });
     }
 
+    pub(crate) fn add_probed(&mut self, path: &[u8], file: SingleFile, result: &ProbeResult) {
+        // The probes of other rule sets also see the file, and learn nothing from it.
+        if let Some(database) = from_probe(file, result).filter(|found| self.0.is_empty() || found.version.is_some()) {
+            self.add(path, database);
+        }
+    }
+
     pub(super) fn first(&self) -> Option<&Database> {
         self.0.first()
     }
 
-    /// Returns the list for the report on the archive. The databases in the backup of a product such as GitLab are
-    /// left out, because the product restores them itself.
-    pub(crate) fn into_reported(self, rules: &[AppliedRuleSet]) -> Vec<Database> {
-        let is_of_product = |set: &AppliedRuleSet| {
-            let is_built_in = veritar_rule::find_built_in(&set.id).is_some();
-            is_built_in && set.id != ARCHIVE_ONLY && !SETS_OF_ONE_DUMP.contains(&&*set.id)
-        };
-        if rules.iter().any(is_of_product) { Vec::new() } else { self.0 }
+    /// Returns the lists for the fields `databases` and `other_databases` of the report. The databases in the backup of
+    /// a product such as GitLab are left out, because the product restores them itself.
+    pub(crate) fn into_reported(self, rules: &[AppliedRuleSet], format: Format) -> (Vec<Database>, Vec<Database>) {
+        if format == Format::File {
+            let itself = self.0.into_iter().map(|database| Database { member: String::new(), ..database });
+            return (Vec::new(), itself.collect());
+        }
+        let is_of_product =
+            |set: &AppliedRuleSet| veritar_rule::find_built_in(&set.id).is_some() && !is_generic_rule_set(&set.id);
+        let members = if rules.iter().any(is_of_product) { Vec::new() } else { self.0 };
+        let (listed, mut others): (Vec<_>, Vec<_>) =
+            members.into_iter().partition(|database| database.kind.is_known_to_all_releases());
+        others.extend(rules.iter().filter_map(directory_dump));
+        (listed, others)
     }
 }

@@ -232,7 +232,9 @@ impl<'s> ContentCheck<'s> {
             CheckState::Probing(probe, file) => {
                 let content = CheckedContent { file, result: Arc::new(probe.finish()), incomplete: Vec::new() };
                 Some(MemberResult {
-                    database: file.and_then(|file| databases::from_probe(file, &content.result)),
+                    database: file
+                        .or(content.result.sql.and(Some(SingleFile::SqlDump)))
+                        .and_then(|file| databases::from_probe(file, &content.result)),
                     sql: content.result.sql,
                     content: Some(content),
                     counts: ContentCounts::CHECKED,

@@ -388,7 +388,11 @@ impl ArchiveReader {
 
     /// Whether the content is a single file, such as a database or a dump. It is read like an archive with one member.
     pub(crate) fn is_single_file(&self) -> bool {
-        matches!(self.kind, ContentKind::File(_))
+        self.single_file().is_some()
+    }
+
+    pub(crate) fn single_file(&self) -> Option<SingleFile> {
+        if let ContentKind::File(file) = self.kind { Some(file) } else { None }
     }
 
     pub(crate) fn has_unknown_content(&self) -> bool {

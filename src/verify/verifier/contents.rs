@@ -45,7 +45,7 @@ impl Verifier<'_> {
     fn is_covered_by_probes(&self, path: &[u8], requests: &[ProbeRequest]) -> bool {
         let mut probes =
             requests.iter().filter(|request| request.is_requested_by_rule()).map(|request| request.spec().kind);
-        if self.is_single_file {
+        if self.single_file.is_some() {
             // The rules for a single file always apply, so their probes can be relied on.
             probes.any(finds_all_damage)
         } else {
@@ -118,17 +118,20 @@ impl Verifier<'_> {
         self.has_data |= result.has_data;
         self.has_encrypted_members |= result.is_encrypted;
         self.counts += result.counts;
-        if self.is_single_file {
+        if self.single_file.is_some() {
             self.purposes.only_file = result.sql;
         }
         let is_script =
-            !self.is_single_file && self.purposes.add(path, offset, self.facts.census.current.modified, &result);
+            self.single_file.is_none() && self.purposes.add(path, offset, self.facts.census.current.modified, &result);
         if !is_script {
             self.facts.add_checked(path, &result);
         }
         // Stored receipts list every intact script with rows, which would look lost if it were left out now.
         let is_intact = result.content.as_ref().is_some_and(|content| content.result.faults().is_empty());
-        if let Some(database) = result.database.filter(|database| !is_script || (is_intact && !database.is_empty)) {
+        let was_always_listed = is_intact && result.sql.is_none_or(|sql| sql.has_known_header);
+        if let Some(database) =
+            result.database.filter(|database| !is_script || (was_always_listed && !database.is_empty))
+        {
             self.databases.add(path, database);
         }
         if let Some(content) = result.content {

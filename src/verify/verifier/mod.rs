@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use veritar_archive::{MemberAction, Sink, WorkerPool};
+use veritar_archive::{MemberAction, SingleFile, Sink, WorkerPool};
 use veritar_core::{Entry, EntryKind, Limits, SecretProvider, UNKNOWN_SIZE, clipped_path, hex, normalized, to_u64};
 use veritar_history::document::{Blob, RegistryBlobs};
 use veritar_io::{Chunk, LaneGain, touch_pages};
@@ -84,7 +84,7 @@ pub(crate) struct Verifier<'s> {
     /// the program duplicity, whose other members are mere pieces of files.
     complete_files_prefix: &'static [u8],
     /// Whether the input is a single file, such as a database, that is read like an archive with one member.
-    is_single_file: bool,
+    single_file: Option<SingleFile>,
     /// The path and offset of the member that `content_check` is checking.
     checked_path: Vec<u8>,
     checked_offset: u64,
@@ -185,7 +185,7 @@ impl<'s> Verifier<'s> {
             limits,
             content_filter: verifying.judged_content.clone(),
             complete_files_prefix: b"",
-            is_single_file,
+            single_file: reader.single_file(),
             counts: ContentCounts::default(),
             databases: DatabaseList::default(),
             facts: FactCollector::new(is_single_file),
@@ -539,6 +539,9 @@ impl Sink for Verifier<'_> {
         if needs_digest || !requests.is_empty() {
             let results: Vec<_> = requests.into_iter().zip(self.probes.end(is_complete)).collect();
             results.iter().for_each(|(_, result)| self.facts.census.add_probed(&path, result));
+            if let Some(file) = self.single_file {
+                results.iter().for_each(|(_, result)| self.databases.add_probed(&path, file, result));
+            }
             // The bytes that probes have decompressed count against the limit for the entire archive.
             let unpacked = results.iter().map(|(_, result)| result.unpacked_bytes).sum();
             self.limits.layer_bytes = self.limits.layer_bytes.saturating_sub(unpacked);

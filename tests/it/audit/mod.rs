@@ -6,7 +6,6 @@ mod ordinary;
 mod packed;
 mod readiness;
 mod rehearsals;
-mod rehearse;
 pub mod restore;
 mod restore_extraction;
 mod restore_registry;

@@ -1,6 +1,6 @@
 //! The outline of a PostgreSQL dump. The tests of rehearsals also compare it with real servers.
 
-use veritar_probe::{DumpOutline, OutlineReader, SqlStatement};
+use veritar_probe::{DumpOutline, OutlineReader};
 
 /// Reads a dump in one piece and byte by byte, which must give the same outline.
 fn outline(dump: &str) -> DumpOutline {
@@ -75,8 +75,11 @@ COMMENT ON TABLE public.t IS 'OWNER TO nobody';
 
 #[test]
 fn only_drops_before_the_first_object_are_initial() {
-    let outline = outline("ALTER TABLE ONLY a DROP CONSTRAINT c;\nDROP TABLE a;\nCREATE TABLE a ();\nDROP TABLE b;\n");
-    let is_initial = |logged: &str| outline.is_initial_drop(&SqlStatement::parse(logged.as_bytes()));
-    assert!(is_initial("DROP TABLE a;") && is_initial("ALTER TABLE ONLY a\n  DROP CONSTRAINT c;"));
-    assert!(!is_initial("DROP TABLE b;"));
+    let dump =
+        "-- a\nALTER TABLE ONLY a DROP CONSTRAINT c;\n/* b */ DROP TABLE a;\nCREATE TABLE a ();\nDROP TABLE b;\n";
+    let omitted = outline(dump)
+        .adjustments
+        .into_iter()
+        .map(|(position, _)| &dump[position.start as usize..position.end as usize]);
+    assert_eq!(omitted.collect::<Vec<_>>(), ["ALTER TABLE ONLY a DROP CONSTRAINT c;", "DROP TABLE a;"]);
 }

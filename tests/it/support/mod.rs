@@ -2,6 +2,7 @@
 
 pub mod archives;
 pub mod digest;
+pub mod databases;
 pub mod engine;
 pub mod findings;
 pub mod http;

@@ -3,19 +3,22 @@
 //! ```text
 //! SQL ──► StatementReader ──► tokens ──► OutlineReader ──► DumpOutline: tables and their rows, roles, extensions, …
 //! ```
-//! A rehearsal prepares a server according to the outline, and compares the restored tables with it. The reader
+//! The plan of a restore is derived from the outline, and a rehearsal compares the restored tables with it. The reader
 //! understands the statements that `pg_dump`, `pg_dumpall` and `pg_restore` write. Names are kept as bytes, in the
 //! encoding of the dump.
 
+mod adjustment;
 mod reader;
 mod roles;
 mod statement;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::ops::Range;
 
 use crate::postgres::DumpVersions;
 
+pub use adjustment::Adjustment;
 pub use reader::OutlineReader;
 pub use statement::SqlStatement;
 
@@ -32,16 +35,28 @@ pub struct DumpOutline {
     pub created_databases: BTreeMap<Vec<u8>, CreatedDatabase>,
     /// The roles that own objects, or that privileges and policies refer to.
     pub used_roles: BTreeSet<Vec<u8>>,
-    /// The roles that the dump creates.
+    /// The roles that the dump creates with attributes. A bare `CREATE ROLE` only counts as a use.
     pub created_roles: BTreeSet<Vec<u8>>,
+    /// The roles of a bare `CREATE ROLE`, as `pg_dumpall` writes it.
+    pub declared_roles: BTreeSet<Vec<u8>>,
+    /// The owners of objects that only a superuser may own, such as event triggers.
+    pub privileged_owners: BTreeSet<Vec<u8>>,
+    /// The roles whose own privileges apply during the restore, such as the owners of materialized views.
+    pub acting_roles: BTreeSet<Vec<u8>>,
+    /// Whether the dump changes roles or settings of the whole server.
+    pub changes_server: bool,
+    /// Whether `pg_dumpall` wrote the dump.
+    pub is_of_server: bool,
+    /// The positions of the statements that a restore cannot always run as they are, in order.
+    pub adjustments: Vec<(Range<u64>, Adjustment)>,
     /// The roles that the dump makes superusers.
     pub superusers: BTreeSet<Vec<u8>>,
     /// The first superuser that granted the membership in a role.
     pub granting_superuser: Option<Vec<u8>>,
     /// The tablespaces in which the dump stores objects.
     pub used_tablespaces: BTreeSet<Vec<u8>>,
-    /// The name and the directory of each tablespace that the dump creates.
-    pub created_tablespaces: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The tablespaces that the dump creates, by name.
+    pub created_tablespaces: BTreeMap<Vec<u8>, CreatedTablespace>,
     /// The extensions that the dump installs.
     pub extensions: BTreeSet<Vec<u8>>,
     /// Whether the dump has anything to restore, apart from settings and empty databases.
@@ -52,13 +67,13 @@ pub struct DumpOutline {
     pub is_too_large: bool,
     /// The hashes of the keywords and names in definitions.
     words: HashSet<u64>,
-    /// The hashes of the statements with which `--clean` drops objects before the dump creates them.
-    initial_drops: HashSet<u64>,
 }
 
 /// The content of one database of a dump.
 #[derive(Debug, Default)]
 pub struct DumpedDatabase {
+    /// Whether the dump creates any object in this database, or loads data into it.
+    pub has_content: bool,
     /// The encoding of the names in this database.
     pub encoding: Option<String>,
     /// The tables that the dump creates or loads rows into. Foreign tables are left out.
@@ -74,6 +89,23 @@ pub struct DumpedDatabase {
 pub struct CreatedDatabase {
     /// The locales of the operating system that the database uses, such as `en_US.UTF-8`.
     pub locales: BTreeSet<Vec<u8>>,
+    /// The options that concern the locale, with their values.
+    pub locale_options: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The encoding in which the server stores text.
+    pub encoding: Option<Vec<u8>>,
+    /// The owner, unless a later statement sets it.
+    pub owner: Option<Vec<u8>>,
+    /// The tablespace, unless it is the default one.
+    pub tablespace: Option<Vec<u8>>,
+}
+
+/// The settings of a `CREATE TABLESPACE`.
+#[derive(Debug)]
+pub struct CreatedTablespace {
+    /// The directory on the server.
+    pub location: Vec<u8>,
+    /// The owner, if the statement names one.
+    pub owner: Option<Vec<u8>>,
 }
 
 /// The name of a table within its database.
@@ -104,11 +136,6 @@ impl DumpOutline {
     /// Whether `word` is a keyword or a name in the definitions of the dump. Printing such a word reveals no row.
     pub fn has_word(&self, word: &[u8]) -> bool {
         self.words.contains(&hash_of(word))
-    }
-
-    /// Whether `statement` is one of those with which `--clean` drops objects before the dump creates them.
-    pub fn is_initial_drop(&self, statement: &SqlStatement) -> bool {
-        self.initial_drops.contains(&hash_of(statement.tokens()))
     }
 }
 

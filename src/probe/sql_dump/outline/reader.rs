@@ -1,7 +1,12 @@
 //! Builds the outline of a dump from its statements.
 
+use std::ops::Range;
+
+use veritar_core::to_u64;
+
+use super::adjustment::{Adjustment, named};
 use super::roles::used_roles;
-use super::{DumpOutline, DumpedDatabase, DumpedTable, TableName, hash_of};
+use super::{CreatedDatabase, CreatedTablespace, DumpOutline, DumpedDatabase, DumpedTable, TableName, hash_of};
 use crate::sql_dump::statements::{DumpPart, StatementReader};
 use crate::sql_dump::tokens::{Token, after, after_first, after_optional};
 
@@ -9,10 +14,9 @@ use crate::sql_dump::tokens::{Token, after, after_first, after_optional};
 const MAX_BYTES: usize = 256 << 20;
 /// The memory that is charged for each table, role or other object, in addition to any path.
 const OBJECT_BYTES: usize = 512;
+const ADJUSTMENT_BYTES: usize = 128;
 /// The number of different words that are remembered. Further words are merely left out of messages.
 const MAX_WORDS: usize = 1 << 20;
-/// The number of initial `DROP` statements that are remembered.
-const MAX_DROPS: usize = 1 << 22;
 
 /// The settings that decide whether and how the server logs an error.
 const LOG_SETTINGS: [&str; 4] = ["log_min_messages", "log_min_error_statement", "log_error_verbosity", "lc_messages"];
@@ -32,12 +36,17 @@ impl Default for OutlineReader {
 impl OutlineReader {
     /// Reads the next piece of the dump.
     pub fn update(&mut self, bytes: &[u8]) {
-        self.statements.update(bytes, &mut |part, _| self.builder.add_part(&part));
+        self.statements.update(bytes, &mut |part, offset| self.builder.add_part(&part, offset));
     }
 
     /// Ends the dump.
-    pub fn finish(self) -> DumpOutline {
-        self.builder.outline
+    pub fn finish(mut self) -> DumpOutline {
+        // `psql` also runs a last statement that has no semicolon.
+        self.update(b"\n;");
+        let mut outline = self.builder.outline;
+        // Even an empty server has one role.
+        outline.has_content |= outline.declared_roles.len() > 1 || !outline.created_roles.is_empty();
+        outline
     }
 }
 
@@ -51,22 +60,30 @@ struct OutlineBuilder {
     schema: Option<Vec<u8>>,
     /// The table of the `COPY` whose rows are being read.
     copied_table: Option<TableName>,
-    /// Whether the current dump has begun to create objects. The statements of `--clean` come before that.
-    has_created: bool,
+    /// The offset after the last semicolon.
+    statement_end: u64,
+    /// The role of the last `SET SESSION AUTHORIZATION`.
+    session_role: Option<Vec<u8>>,
     /// Whether the statements belong to a function whose body is `BEGIN ATOMIC … END`, and so are not executed.
     is_in_function: bool,
+    /// Whether the last created object is a materialized view, which is filled with the privileges of its owner.
+    is_after_materialized_view: bool,
 }
 
 impl OutlineBuilder {
-    fn add_part(&mut self, part: &DumpPart<'_>) {
-        self.outline.is_too_large |= self.held_bytes > MAX_BYTES || self.outline.initial_drops.len() > MAX_DROPS;
+    fn add_part(&mut self, part: &DumpPart<'_>, offset: u64) {
+        self.outline.is_too_large |= self.held_bytes > MAX_BYTES;
         if self.outline.is_too_large {
             return;
         }
         match part {
             DumpPart::Comment(text) => self.add_comment(text.trim_ascii()),
-            DumpPart::Command(text) => self.add_command(text.trim_ascii()),
-            DumpPart::Tokens(tokens, rows) => self.add_statement(tokens, *rows),
+            DumpPart::Command(text) => {
+                let end = offset.saturating_add(to_u64(text.trim_ascii_end().len())).saturating_add(1);
+                self.add_command(text.trim_ascii(), offset..end);
+            }
+            DumpPart::Semicolon => self.statement_end = offset.saturating_add(1),
+            DumpPart::Tokens(tokens, rows) => self.add_statement(tokens, *rows, offset..self.statement_end),
             DumpPart::CopiedRows(rows) => {
                 if let Some(name) = self.copied_table.take() {
                     self.add_rows(name, Some(*rows));
@@ -82,20 +99,58 @@ impl OutlineBuilder {
             versions.server = String::from_utf8_lossy(version).into_owned();
         } else if let Some(version) = text.strip_prefix(b"Dumped by pg_dump version ") {
             versions.program = String::from_utf8_lossy(version).into_owned();
-        } else if text == b"PostgreSQL database dump" {
-            self.has_created = false;
+        } else if text == b"PostgreSQL database cluster dump" {
+            self.outline.is_of_server = true;
         }
     }
 
-    fn add_command(&mut self, text: &[u8]) {
-        if let Some(arguments) = text.strip_prefix(b"connect ").or_else(|| text.strip_prefix(b"c ")) {
-            self.database = Some(connected_database(arguments.trim_ascii_start()));
+    fn add_command(&mut self, text: &[u8], position: Range<u64>) {
+        let (command, arguments) = text.split_at(text.iter().position(u8::is_ascii_whitespace).unwrap_or(text.len()));
+        if matches!(command, b"connect" | b"c") {
+            let name = connected_database(arguments.trim_ascii_start());
+            self.adjust(position, Adjustment::Connects(name.clone()));
+            self.database = Some(name);
             self.schema = None;
-            self.has_created = false;
+            self.session_role = None;
         }
     }
 
-    fn add_statement(&mut self, tokens: &[Token], rows: u64) {
+    fn adjust(&mut self, position: Range<u64>, adjustment: Adjustment) {
+        self.held_bytes = self.held_bytes.saturating_add(ADJUSTMENT_BYTES);
+        self.outline.adjustments.push((position, adjustment));
+    }
+
+    fn add_content(&mut self) {
+        self.outline.has_content = true;
+        self.current_database().has_content = true;
+    }
+
+    /// Records the roles that need more than to exist.
+    fn add_special_roles(&mut self, tokens: &[Token], roles: &[&[u8]]) {
+        const FOR_SUPERUSERS: [&str; 3] = ["event trigger", "foreign data wrapper", "subscription"];
+
+        let first = roles.first().map(|role| role.to_vec());
+        if after(tokens, "set session authorization").or_else(|| after(tokens, "reset session")).is_some() {
+            self.session_role = first;
+            return;
+        }
+        let (object, owner) = match (after(tokens, "create"), after(tokens, "alter")) {
+            (Some(object), _) => {
+                self.outline.acting_roles.extend(self.session_role.clone());
+                self.is_after_materialized_view = after(object, "materialized view").is_some();
+                (object, self.session_role.clone())
+            }
+            (None, Some(object)) => (object, first),
+            (None, None) => return,
+        };
+        if FOR_SUPERUSERS.iter().any(|kind| after(object, kind).is_some()) {
+            self.outline.privileged_owners.extend(owner);
+        } else if self.is_after_materialized_view || after(object, "publication").is_some() {
+            self.outline.acting_roles.extend(owner);
+        }
+    }
+
+    fn add_statement(&mut self, tokens: &[Token], rows: u64, position: Range<u64>) {
         if self.is_in_function {
             self.is_in_function = after(tokens, "end").is_none();
             return;
@@ -105,11 +160,19 @@ impl OutlineBuilder {
         }
 
         self.add_words(tokens);
-        if !self.has_created && is_drop(tokens) {
-            self.outline.initial_drops.insert(hash_of(tokens));
-            return;
+        let has_content = self.current_database().has_content;
+        if let Some(adjustment) = Adjustment::of(tokens, has_content) {
+            let is_cleaning = adjustment == Adjustment::Needless
+                && ["create role", "create tablespace"].iter().all(|keywords| after(tokens, keywords).is_none());
+            let changes_nothing = is_cleaning || adjustment == Adjustment::CreatesPublicSchema;
+            self.adjust(position, adjustment);
+            if changes_nothing {
+                return;
+            }
         }
-        for role in used_roles(tokens) {
+        let roles = used_roles(tokens);
+        self.add_special_roles(tokens, &roles);
+        for role in roles {
             let is_new = self.outline.used_roles.insert(role.to_vec());
             self.charge(is_new, role.len());
         }
@@ -119,7 +182,6 @@ impl OutlineBuilder {
         } else if let Some(rest) = after(tokens, "select") {
             self.add_select(rest);
         } else if let Some(rest) = after(tokens, "create") {
-            self.has_created = true;
             self.add_creation(after_optional(rest, "or replace"));
         } else if let Some(rest) = after(tokens, "alter") {
             self.add_alteration(rest);
@@ -158,8 +220,7 @@ impl OutlineBuilder {
 
     /// Adds rows to a table. `rows` is `None` if they cannot be counted.
     fn add_rows(&mut self, name: TableName, rows: Option<u64>) {
-        self.has_created = true;
-        self.outline.has_content = true;
+        self.add_content();
         let table = self.table(name);
         table.rows = table.rows.saturating_add(rows.unwrap_or_default());
         table.has_uncounted_rows |= rows.is_none();
@@ -187,7 +248,7 @@ impl OutlineBuilder {
         if let Some([_, Token::Text(name), ..]) = after_first(tokens, "set_config") {
             self.outline.changes_logging |= is_log_setting(name);
         } else if after_first(tokens, "lo_create").is_some() {
-            self.outline.has_content = true;
+            self.add_content();
             let database = self.current_database();
             database.large_objects = database.large_objects.saturating_add(1);
         }
@@ -198,21 +259,31 @@ impl OutlineBuilder {
         if let Some((name, options)) = named(tokens, "database") {
             return self.add_database(name, options);
         }
-        self.outline.has_content = true;
+        if let Some((name, options)) = named(tokens, "tablespace") {
+            let location = options.iter().find_map(Token::text).unwrap_or_default().to_vec();
+            self.charge(true, location.len());
+            let owner = named(options, "owner").map(|(owner, _)| owner.to_vec());
+            self.outline.created_tablespaces.insert(name.to_vec(), CreatedTablespace { location, owner });
+            return;
+        }
+        if after(tokens, "user mapping").is_none()
+            && let Some((name, options)) = named(tokens, "role").or_else(|| named(tokens, "user"))
+        {
+            let is_bare = options.is_empty() && after(tokens, "role").is_some();
+            let roles = if is_bare { &mut self.outline.declared_roles } else { &mut self.outline.created_roles };
+            let is_new = roles.insert(name.to_vec());
+            return self.charge(is_new, 0);
+        }
+        // Old versions write this extension even for an empty database.
+        if matches!(named(tokens, "extension"), Some((b"plpgsql", _))) {
+            return;
+        }
+        self.add_content();
 
         if let Some(rest) = after(after_optional(tokens, "unlogged"), "table") {
             self.add_table(after_optional(rest, "if not exists"));
         } else if let Some((name, _)) = named(tokens, "extension") {
             let is_new = self.outline.extensions.insert(name.to_vec());
-            self.charge(is_new, 0);
-        } else if let Some((name, options)) = named(tokens, "tablespace") {
-            let location = options.iter().find_map(Token::text).unwrap_or_default();
-            self.outline.created_tablespaces.insert(name.to_vec(), location.to_vec());
-            self.charge(true, location.len());
-        } else if after(tokens, "user mapping").is_none()
-            && let Some((name, _)) = named(tokens, "role").or_else(|| named(tokens, "user"))
-        {
-            let is_new = self.outline.created_roles.insert(name.to_vec());
             self.charge(is_new, 0);
         } else if after(tokens, "event trigger").is_some() {
             self.current_database().has_event_trigger = true;
@@ -223,19 +294,30 @@ impl OutlineBuilder {
     }
 
     fn add_database(&mut self, name: &[u8], options: &[Token]) {
+        let mut database = CreatedDatabase { owner: self.session_role.clone(), ..CreatedDatabase::default() };
+        let words = after_optional(options, "with").iter().filter(|token| !token.is("connection"));
+        let mut words = words.filter_map(|token| token.name().or_else(|| token.text()));
         self.charge(true, 0);
-        self.outline.created_databases.entry(name.to_vec()).or_default();
-        for option in options.windows(3) {
-            let [key, Token::Symbol(b'='), value] = option else { continue };
-            if let Some(tablespace) = value.name().filter(|_| key.is("tablespace")) {
-                self.use_tablespace(tablespace);
-            } else if let Some(locale) = value.text()
-                && ["locale", "lc_collate", "lc_ctype"].iter().any(|word| key.is(word))
-            {
-                self.charge(true, locale.len());
-                self.outline.created_databases.entry(name.to_vec()).or_default().locales.insert(locale.to_vec());
+        while let Some((key, value)) = words.next().zip(words.next()) {
+            self.charge(true, value.len());
+            match key {
+                b"encoding" => database.encoding = Some(value.to_vec()),
+                b"owner" => database.owner = Some(value.to_vec()),
+                b"tablespace" => {
+                    self.use_tablespace(value);
+                    database.tablespace = Some(value.to_vec());
+                }
+                b"locale" | b"lc_collate" | b"lc_ctype" => {
+                    database.locales.insert(value.to_vec());
+                    database.locale_options.push((key.to_vec(), value.to_vec()));
+                }
+                b"locale_provider" | b"icu_locale" | b"icu_rules" | b"builtin_locale" => {
+                    database.locale_options.push((key.to_vec(), value.to_vec()))
+                }
+                _ => {}
             }
         }
+        self.outline.created_databases.insert(name.to_vec(), database);
     }
 
     /// Adds the tokens after `CREATE TABLE`.
@@ -250,8 +332,10 @@ impl OutlineBuilder {
     /// Adds the tokens after `ALTER`.
     fn add_alteration(&mut self, tokens: &[Token]) {
         if let Some(rest) = after(tokens, "system") {
+            self.outline.changes_server = true;
             self.outline.changes_logging |= rest.iter().filter_map(Token::name).any(|name| name.starts_with(b"log"));
-        } else if let Some((name, options)) = named(tokens, "role") {
+        } else if let Some((name, options)) = named(tokens, "role").or_else(|| named(tokens, "user")) {
+            self.outline.changes_server |= after(options, "in database").or_else(|| after(options, "for")).is_none();
             if after(options, "with superuser").is_some() {
                 let is_new = self.outline.superusers.insert(name.to_vec());
                 self.charge(is_new, 0);
@@ -310,23 +394,8 @@ impl OutlineBuilder {
     }
 }
 
-/// Reads `KIND [IF NOT EXISTS] NAME` at the start of `tokens`. Returns the name and the tokens after it.
-fn named<'t>(tokens: &'t [Token], kind: &str) -> Option<(&'t [u8], &'t [Token])> {
-    let (name, rest) = after_optional(after(tokens, kind)?, "if not exists").split_first()?;
-    Some((name.name()?, rest))
-}
-
 fn is_log_setting(name: &[u8]) -> bool {
     LOG_SETTINGS.iter().any(|setting| name.eq_ignore_ascii_case(setting.as_bytes()))
-}
-
-/// Whether a statement is of a kind that `--clean` writes.
-fn is_drop(tokens: &[Token]) -> bool {
-    let drops_a_part = after(tokens, "alter").is_some_and(|rest| rest.iter().any(|token| token.is("drop")));
-    let drops_large_object = after(tokens, "select").is_some_and(|rest| after_first(rest, "lo_unlink").is_some());
-    // A view in a cycle of dependencies is first replaced with a dummy.
-    let replaces_view = after(tokens, "create or replace view").is_some();
-    after(tokens, "drop").is_some() || drops_a_part || drops_large_object || replaces_view
 }
 
 /// Returns the database that the arguments of `\connect` name. They have one of three forms: `shop`, `"Shop"`, or

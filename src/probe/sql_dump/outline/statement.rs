@@ -35,18 +35,9 @@ impl SqlStatement {
         Self { tokens: first.unwrap_or_else(|| reader.unfinished_tokens().to_vec()) }
     }
 
-    pub(super) fn tokens(&self) -> &[Token] {
-        &self.tokens
-    }
-
     /// Whether the statement begins with the `keywords`, which are in lower case and separated by spaces.
     pub fn starts_with(&self, keywords: &str) -> bool {
         after(&self.tokens, keywords).is_some()
-    }
-
-    /// Whether the statement begins with the `keywords`, followed by `name`.
-    pub fn is_about(&self, keywords: &str, name: &[u8]) -> bool {
-        after(&self.tokens, keywords).and_then(|rest| rest.first()?.name()) == Some(name)
     }
 
     /// Returns the first words of the statement, such as `COPY public.orders`. It ends before the first word that is

@@ -4,8 +4,8 @@ use serde_json::Value;
 use veritar_core::{TableSize, TableSizes};
 use veritar_history::{Baseline, CensusTaker, DatabaseSize, ItemChoices, Sighting};
 
-use super::steps::{MARIADB, POSTGRES, has_postgres};
 use super::{AUDIT, audit, json_of};
+use crate::support::databases::{MARIADB, POSTGRES, has_postgres};
 use crate::support::random::Random;
 use crate::support::shell::Shell;
 use crate::support::{by_tier, program};

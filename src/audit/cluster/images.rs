@@ -1,0 +1,263 @@
+//! Compares the images of a registry with its metadata, blob by blob.
+//!
+//! The registry DTR is backed up in two archives: its metadata, which is a database, and its images. A *blob* is a
+//! layer or another file of an image. The metadata lists the blobs, and the image backup stores them. The *place* of a
+//! blob is a number that identifies its path in the storage.
+//!
+//! A layer that several images share is listed only for the image that was pushed first (see [`TaggedImage::blobs`]).
+//! Each blob is therefore compared and counted once.
+//!
+//! The registry keeps running between the two backups: images are pushed, and garbage collection deletes others. A blob
+//! that is missing for such a reason is reported with a separate code.
+
+use jiff::Timestamp;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
+use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
+
+use crate::options::AuditOptions;
+use crate::part::{Part, PartKind, PartStatus};
+use crate::record::AuditedArchive as _;
+
+/// The maximum number of images that a message names.
+const MAX_NAMED: usize = 3;
+
+/// Compares the image backup among `parts` with the metadata backup, if both passed their verification.
+pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Finding> {
+    let passed = |kind| {
+        let part = parts.iter().find(|part| part.kind == kind && part.status == PartStatus::Present)?;
+        records.get(part.archive?)
+    };
+    match (passed(PartKind::Dtr), passed(PartKind::Images)) {
+        (Some(metadata), Some(images)) => compare(metadata, images, options),
+        _ => Vec::new(),
+    }
+}
+
+fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOptions) -> Vec<Finding> {
+    let (metadata_name, images_name) = (name(metadata), name(images));
+    let (Some(listed), Some(stored)) = (&metadata.blobs, &images.blobs) else {
+        let message = format!("the images in {images_name} were not compared with the metadata in {metadata_name}");
+        return vec![Finding::new(&code::AUDIT_IMAGES_UNCHECKED, Location::whole(), message)];
+    };
+    let storage = Storage::new(&stored.stored);
+
+    // The metadata lists three kinds of blobs. Tagged images need the first kind, so only these must be present.
+    let needed =
+        Comparison::new(&storage, listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image))));
+    // No tagged image needs the unused blobs, so garbage collection may delete them.
+    let unused = Comparison::new(&storage, group_by_digest(&listed.unused, None));
+    // The registry need not store the optional blobs, such as layers that are hosted elsewhere.
+    let optional = Comparison::new(&storage, group_by_digest(&listed.optional, None));
+
+    let order = BackupOrder::new(metadata, images, listed, options);
+    let mut findings = Vec::new();
+    for (code, missing) in missing_by_cause(&needed, &unused, &order) {
+        if !missing.is_empty() {
+            let message = format!("{}: {images_name} lacks {}", code.title, describe(&missing));
+            findings.push(Finding::new(code, Location::whole(), message));
+        }
+    }
+    findings.extend(report_changed(&[needed.changed, unused.changed, optional.changed].concat(), &images_name));
+    findings.extend(report_unlisted(&storage, listed, &images_name));
+    findings
+}
+
+/// Groups the missing blobs of tagged images by the likely cause, and pairs each group with the code for that cause.
+fn missing_by_cause<'a>(
+    needed: &Comparison<'a>,
+    unused: &Comparison<'_>,
+    order: &BackupOrder,
+) -> Vec<(&'static Code, Vec<ListedBlob<'a>>)> {
+    // If most blobs are missing, the image backup belongs to a different registry. Pushes and deletions between the two
+    // backups cannot explain such a loss.
+    if needed.is_mostly_missing() {
+        return vec![(&code::AUDIT_IMAGES_INCOMPLETE, needed.missing.clone())];
+    }
+
+    let (pushed_later, lost) = needed.missing.iter().partition(|(_, image)| order.was_pushed_after_backup(*image));
+    // If the images were backed up later and most unused blobs are gone, garbage collection ran in between.
+    let was_garbage_collected = !order.is_metadata_newer && unused.is_mostly_missing();
+    let lost_code = if was_garbage_collected { &code::AUDIT_IMAGES_DELETED } else { &code::AUDIT_IMAGES_INCOMPLETE };
+    vec![(lost_code, lost), (&code::AUDIT_IMAGES_OLDER, pushed_later)]
+}
+
+/// Returns a finding if the content of any blobs differs from their digests.
+fn report_changed(changed: &[ListedBlob<'_>], images_name: &str) -> Option<Finding> {
+    if changed.is_empty() {
+        return None;
+    }
+    let code = &code::AUDIT_BLOBS_CHANGED;
+    let message = format!("{}: {images_name} has {}", code.title, describe(changed));
+    let mut finding = Finding::new(code, Location::whole(), message);
+    if changed.iter().all(|(_, image)| image.is_none()) {
+        finding.severity = Severity::Warning;
+        finding.why = Some("No tagged image needs these blobs, but the same damage may affect others.".to_owned());
+    }
+    Some(finding)
+}
+
+/// Returns a finding if the storage has blobs that the metadata does not list.
+fn report_unlisted(storage: &Storage, listed: &RegistryBlobs, images_name: &str) -> Option<Finding> {
+    let (count, bytes) = storage.unlisted(listed);
+    if count == 0 {
+        return None;
+    }
+    let code = &code::AUDIT_BLOBS_UNLISTED;
+    let message = format!("{}: {count} in {images_name}, {}", code.title, human_bytes(bytes));
+    let mut finding = Finding::new(code, Location::whole(), message);
+    // A few unlisted blobs are just garbage or new. If most are unlisted, the metadata is old or belongs to another
+    // registry.
+    if count > storage.blobs.len() as u64 / 2 {
+        finding.severity = Severity::Warning;
+    }
+    Some(finding)
+}
+
+/// A blob in the metadata, and the tagged image that needs it. Unused and optional blobs have no such image.
+type ListedBlob<'a> = (&'a Blob, Option<&'a TaggedImage>);
+
+/// Groups consecutive blobs with the same digest, and pairs each group with `image`.
+///
+/// A [`Blob`] names a single place. If the same content was stored under several IDs, the metadata therefore has
+/// several `Blob` values for it. An intact copy of any one of them is enough.
+fn group_by_digest<'a>(
+    blobs: &'a [Blob],
+    image: Option<&'a TaggedImage>,
+) -> impl Iterator<Item = (&'a [Blob], Option<&'a TaggedImage>)> {
+    blobs.chunk_by(|left, right| left.sha256 == right.sha256).map(move |places| (places, image))
+}
+
+/// The listed blobs that are missing from the storage, and those whose content differs.
+#[derive(Default)]
+struct Comparison<'a> {
+    /// The number of distinct blobs that were compared.
+    count: usize,
+    missing: Vec<ListedBlob<'a>>,
+    changed: Vec<ListedBlob<'a>>,
+}
+
+impl<'a> Comparison<'a> {
+    fn new(storage: &Storage, blobs: impl Iterator<Item = (&'a [Blob], Option<&'a TaggedImage>)>) -> Self {
+        let mut comparison = Self::default();
+        for (places, image) in blobs {
+            let Some(blob) = places.first() else { continue };
+            comparison.count += 1;
+            let mut copies = places.iter().flat_map(|place| storage.copies(place)).peekable();
+            if copies.peek().is_none() {
+                comparison.missing.push((blob, image));
+            } else if !copies.any(|copy| copy.sha256 == blob.sha256 || copy.sha256 == Blob::UNKNOWN) {
+                comparison.changed.push((blob, image));
+            }
+        }
+        comparison
+    }
+
+    fn is_mostly_missing(&self) -> bool {
+        self.missing.len() > self.count / 2
+    }
+}
+
+/// The blobs in an image backup, sorted by place. A place can occur twice if the backup holds several storages.
+struct Storage {
+    blobs: Vec<Blob>,
+}
+
+impl Storage {
+    fn new(blobs: &[Blob]) -> Self {
+        let mut blobs = blobs.to_vec();
+        blobs.sort_unstable_by_key(|blob| blob.place);
+        Self { blobs }
+    }
+
+    /// Returns the stored blobs at the places where the registry looks for `listed`. It looks under the blob's ID, or
+    /// under its digest if the blob was pushed before IDs were introduced.
+    fn copies(&self, listed: &Blob) -> impl Iterator<Item = &Blob> {
+        let at = |place: u64| {
+            let start = self.blobs.partition_point(|blob| blob.place < place);
+            self.blobs.iter().skip(start).take_while(move |blob| blob.place == place)
+        };
+        at(listed.place).chain(at(Blob::place_of_digest(&listed.sha256)))
+    }
+
+    /// Returns the number and total size of the stored blobs that the metadata does not list.
+    fn unlisted(&self, listed: &RegistryBlobs) -> (u64, u64) {
+        let image_blobs = listed.images.iter().flat_map(|image| &image.blobs);
+        let all_blobs = image_blobs.chain(&listed.unused).chain(&listed.optional);
+        let mut places: Vec<u64> =
+            all_blobs.flat_map(|blob| [blob.place, Blob::place_of_digest(&blob.sha256)]).collect();
+        places.sort_unstable();
+        let unlisted = self.blobs.iter().filter(|blob| places.binary_search(&blob.place).is_err());
+        unlisted.fold((0, 0), |(count, bytes), blob| (count + 1, bytes.saturating_add(blob.bytes)))
+    }
+}
+
+/// Says whether the metadata or the images were backed up first.
+struct BackupOrder {
+    /// Whether the metadata was backed up after the images, so that it can list images that their backup lacks.
+    is_metadata_newer: bool,
+    /// Images pushed after this time may be missing from the image backup.
+    complete_until: Option<Timestamp>,
+}
+
+impl BackupOrder {
+    fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs, options: &AuditOptions) -> Self {
+        let last_push = listed.images.iter().filter_map(pushed).max();
+        let is_metadata_taken_later = match (metadata.stated_time(), images.stated_time()) {
+            (Some(metadata), Some(images)) if metadata.end < images.start => false,
+            (Some(metadata), Some(images)) if metadata.start > images.end => true,
+            // Without a date, or on the same day, the times of the files decide.
+            _ => metadata.modified > images.modified,
+        };
+        // The dates may be wrong. A push after the newest file in the image backup proves that the metadata is newer.
+        let has_later_push = last_push.zip(images.newest_member).is_some_and(|(push, newest)| push > newest);
+        let is_metadata_newer = is_metadata_taken_later || has_later_push;
+
+        // Archiving the images may take hours. If it runs from 01:00 to 04:00, it can miss an image pushed at 02:00,
+        // but include a file written at 03:00. So the backup is only known to be complete up to some margin before its
+        // newest member. The real duration is unknown, and the margin is the time allowed for a whole backup set.
+        //
+        // This margin applies only if the metadata is newer. Older metadata lists only images that were pushed before
+        // the archiving began, and none of those may be missing.
+        let margin = if is_metadata_newer { options.max_distance } else { jiff::SignedDuration::ZERO };
+        let complete_until = images.newest_member.and_then(|newest| newest.checked_sub(margin).ok());
+        Self { is_metadata_newer, complete_until }
+    }
+
+    /// Returns whether an image may have been pushed after the backup of the images began. If the times are unknown,
+    /// the order of the two backups decides.
+    fn was_pushed_after_backup(&self, image: Option<&TaggedImage>) -> bool {
+        match (image.and_then(pushed), self.complete_until) {
+            (Some(pushed), Some(complete_until)) => pushed > complete_until,
+            _ => self.is_metadata_newer,
+        }
+    }
+}
+
+fn pushed(image: &TaggedImage) -> Option<Timestamp> {
+    Timestamp::from_second(image.pushed?).ok()
+}
+
+/// Describes blobs for a message: their number, and the first few affected images, each with its first blob.
+fn describe(blobs: &[ListedBlob<'_>]) -> String {
+    let mut named: Vec<&ListedBlob<'_>> = blobs.iter().collect();
+    // The blobs of an image are adjacent, so this keeps the first blob of each image, and all blobs without an image.
+    named.dedup_by(|(_, left), (_, right)| {
+        left.is_some() && left.map(|image| &image.name) == right.map(|image| &image.name)
+    });
+    let more = named.len().saturating_sub(MAX_NAMED);
+    let named = named.iter().take(MAX_NAMED).map(|(blob, image)| {
+        let digest = format!("sha256:{}…", hex(blob.sha256.get(..6).unwrap_or_default()));
+        match image {
+            Some(image) => format!("{} ({digest})", escaped_message(&image.name)),
+            None => digest,
+        }
+    });
+    let named = named.collect::<Vec<_>>().join(", ");
+    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    format!("{}: {named}{more}", counted(blobs.len(), "blob"))
+}
+
+fn name(record: &ArchiveRecord) -> String {
+    escaped_short(record.file_name().as_bytes())
+}

@@ -1,0 +1,61 @@
+//! Separates the backups of different registries.
+//!
+//! A registry backup does not state its cluster. If one directory holds the backups of several registries, they are
+//! therefore all assigned to the same cluster at first.
+//!
+//! DTR (Docker Trusted Registry) runs on a cluster, and each of its servers is called a *replica*. A *plain* registry
+//! needs no cluster. Plain registries are told apart by their *series*, which is the recurring backups of one source.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use veritar_history::BackupFile;
+use veritar_history::document::ArchiveRecord;
+
+use super::clusters::Cluster;
+use crate::options::AuditOptions;
+use crate::part::PartKind;
+use crate::record::AuditedArchive as _;
+use crate::registry_origin::{belongs_to_dtr, belongs_to_msr_3, replica_in_name};
+
+/// Moves the backups of additional registries out of `archives`, and returns each such registry as a cluster of its
+/// own.
+///
+/// The cluster keeps one registry. If it has DTR images, it keeps those. Otherwise it keeps the series of registry
+/// backups whose name sorts first.
+pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Cluster> {
+    let images: Vec<(usize, &ArchiveRecord)> = archives
+        .iter()
+        .filter_map(|index| Some((*index, records.get(*index)?)))
+        .filter(|(_, record)| record.part() == Some(PartKind::Images))
+        .collect();
+    let files: Vec<BackupFile<'_>> = images.iter().map(|(_, record)| BackupFile::from(*record)).collect();
+    let metadata =
+        archives.iter().filter_map(|index| records.get(*index)).filter(|record| record.part() == Some(PartKind::Dtr));
+    let replicas: BTreeSet<&str> = metadata.filter_map(replica_in_name).collect();
+    let needs_metadata = |record: &ArchiveRecord| {
+        belongs_to_dtr(record)
+            || belongs_to_msr_3(record)
+            || replica_in_name(record).is_some_and(|id| replicas.contains(id))
+    };
+
+    let mut registries = BTreeMap::<String, Vec<usize>>::new();
+    let mut has_images_of_cluster = false;
+    for series in options.grouping.series(&files, options.restore_time) {
+        let backups = || series.backups.iter().filter_map(|backup| images.get(backup.index));
+        // A failed backup does not show which registry it comes from, so the other backups of its series decide.
+        if backups().any(|(_, record)| needs_metadata(record)) {
+            has_images_of_cluster = true;
+            continue;
+        }
+        for (index, _) in backups().filter(|(_, record)| !record.is_deleted) {
+            registries.entry(series.key.clone()).or_default().push(*index);
+        }
+    }
+
+    let has_dtr = has_images_of_cluster || archives.iter().filter_map(|index| records.get(*index)).any(belongs_to_dtr);
+    let plain_registries_to_keep = if has_dtr { 0 } else { 1 };
+    let others: Vec<(String, Vec<usize>)> = registries.into_iter().skip(plain_registries_to_keep).collect();
+    let is_moved = |index: &usize| others.iter().any(|(_, moved)| moved.contains(index));
+    archives.retain(|index| !is_moved(index));
+    others.into_iter().map(|(series, archives)| Cluster { id: Some(series), archives, is_registry: true }).collect()
+}

@@ -1,0 +1,101 @@
+//! Defines the options of an audit.
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+use veritar_history::{Grouping, ItemChoices};
+use veritar_verify::SeverityOverrides;
+
+use crate::part::PartKind;
+
+/// The requirements that an audit checks.
+#[derive(Debug, Clone)]
+pub struct AuditOptions {
+    /// The time at which the restore is assumed to happen.
+    pub restore_time: Timestamp,
+    /// The maximum age of each archive at the restore time.
+    pub max_age: Option<SignedDuration>,
+    /// The maximum time between the archives of one set.
+    pub max_distance: SignedDuration,
+    /// The parts that each cluster must have. If the list is empty, they are inferred from the existing backups.
+    pub parts: Vec<PartKind>,
+    /// The versions to restore to.
+    pub target_versions: Vec<(PartKind, String)>,
+    /// The maximum age of the last rehearsal of each part, or `None` if rehearsals are not required.
+    pub max_rehearsal_age: Option<SignedDuration>,
+    /// Whether warnings make a set not ready.
+    pub fail_on_warning: bool,
+    /// The user's overrides of severities. They apply only to the audit's own finding codes.
+    pub severities: SeverityOverrides,
+    /// The clusters to audit, each named by the start of its identifier, or by a node, host or series. An empty list
+    /// selects all clusters.
+    pub clusters: Vec<String>,
+    /// The clusters to leave out, named in the same way as in `clusters`.
+    pub ignored: Vec<String>,
+    /// The options for the series that belong to no cluster.
+    pub series: SeriesOptions,
+    /// The settings with which archives are sorted into series and dated.
+    pub grouping: Grouping,
+    /// The user's decisions about items that earlier backups had.
+    pub items: ItemChoices,
+}
+
+impl AuditOptions {
+    /// The longest time between the archives of one set, unless the user states another.
+    pub const MAX_DISTANCE: SignedDuration = SignedDuration::from_hours(24);
+
+    /// The longest time since the last rehearsal, if rehearsals are expected.
+    pub const MAX_REHEARSAL_AGE: SignedDuration = SignedDuration::from_hours(31 * 24);
+
+    /// Returns the default options for a restore at `restore_time`.
+    pub fn at(restore_time: Timestamp) -> Self {
+        Self {
+            restore_time,
+            max_age: None,
+            max_distance: Self::MAX_DISTANCE,
+            parts: Vec::new(),
+            target_versions: Vec::new(),
+            max_rehearsal_age: None,
+            fail_on_warning: false,
+            severities: SeverityOverrides::default(),
+            clusters: Vec::new(),
+            ignored: Vec::new(),
+            series: SeriesOptions::default(),
+            grouping: Grouping::default(),
+            items: ItemChoices::default(),
+        }
+    }
+
+    /// Whether the user has said that the backups are those of a cluster.
+    pub(crate) fn requires_cluster(&self) -> bool {
+        !self.parts.is_empty() || !self.clusters.is_empty()
+    }
+}
+
+/// The options of an audit that only apply to series.
+#[derive(Debug, Clone, Default)]
+pub struct SeriesOptions {
+    /// Whether the series count for the verdict even if the audit is about a cluster.
+    pub counts_all: bool,
+    /// The names of the series to leave out.
+    pub ignored: Vec<String>,
+    /// The names of the series that are not the backups of a cluster, although their file names suggest that.
+    pub not_clusters: Vec<String>,
+    /// The files that were found but not verified. Each may be what a failed backup has left.
+    pub skipped: Vec<SkippedFile>,
+    /// The names of the deleted archives whose series the user has ended.
+    pub ended: BTreeSet<String>,
+    /// The options with which the restore steps decrypt archives. If this is empty, veritar asks for the passphrase.
+    pub secret_options: String,
+}
+
+/// A file that was not verified, because `veritar backup` has rejected it or because it does not look like a backup.
+#[derive(Debug, Clone)]
+pub struct SkippedFile {
+    /// The name of the file, spelled like the `source` of a record.
+    pub path: String,
+    /// When the file was last modified.
+    pub modified: Option<Timestamp>,
+    /// The size of the file.
+    pub bytes: u64,
+}

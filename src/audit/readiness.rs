@@ -1,0 +1,58 @@
+//! Defines the verdict of an audit, and repeats the findings of archives that explain it.
+
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Finding, Location};
+use veritar_history::document;
+
+/// The verdict on one or several sets or series.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Readiness {
+    /// The data can be restored, as far as its backups can show.
+    Ready,
+    /// The audit could not decide, for example because a passphrase is missing.
+    Undecided,
+    /// A restore would fail or lose data.
+    NotReady,
+}
+
+impl Readiness {
+    /// Returns the identifier used in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ready => "ready",
+            Self::Undecided => "undecided",
+            Self::NotReady => "not-ready",
+        }
+    }
+
+    /// Returns the verdict that the worst of `findings` leads to.
+    pub(crate) fn of(findings: &[Finding], fail_on_warning: bool) -> Self {
+        let of_finding = |finding: &Finding| match (finding.severity, finding.code.on_error) {
+            (Severity::Error, OnError::Fail) => Self::NotReady,
+            (Severity::Error, OnError::Inconclusive) => Self::Undecided,
+            (Severity::Warning, _) if fail_on_warning => Self::NotReady,
+            _ => Self::Ready,
+        };
+        findings.iter().map(of_finding).max().unwrap_or(Self::Ready)
+    }
+}
+
+/// The audit repeats at most this many errors of an archive, and as many warnings. The archive's own report lists all
+/// findings.
+pub(crate) const MAX_REPEATED: usize = 5;
+
+/// Converts a finding about an archive into a finding of the audit, whose message begins with `subject`.
+pub(crate) fn repeated(finding: &document::Finding, subject: &str) -> Finding {
+    // A newer veritar may have codes that this one does not know.
+    let code = code::find(&finding.code).unwrap_or(&code::AUDIT_PART_DAMAGED);
+    // The rest of this message names the product, which the subject already does.
+    let message = match finding.message.split_once("; ") {
+        Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem,
+        _ => &*finding.message,
+    };
+    let mut repeated = Finding::new(code, Location::whole(), format!("{subject}: {message}"));
+    repeated.severity = finding.severity;
+    repeated.why = Some(finding.why.to_string()).filter(|why| !why.is_empty());
+    repeated.fix = Some(finding.help.to_string()).filter(|help| !help.is_empty());
+    repeated
+}

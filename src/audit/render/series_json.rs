@@ -1,0 +1,116 @@
+//! Describes a series in the JSON report of an audit.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schema.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use veritar_history::Loss;
+use veritar_history::document::{ArchiveRecord, Finding, Overall};
+
+use super::RestoreStep;
+use crate::assessment::Audit;
+use crate::ordinary::Series;
+use crate::ordinary::SeriesContents;
+use crate::ordinary::{Backup, Condition};
+use crate::restore::DatabaseNames;
+
+/// A series of backups that belongs to no cluster.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Series")]
+pub(crate) struct SeriesDocument<'a> {
+    /// The name of the series in its receipts, or else the name of its files with `*` in place of the date.
+    name: &'a str,
+    /// `ready`, `not-ready` or `undecided`.
+    verdict: &'static str,
+    /// Whether the series counts for the verdict of the audit. Next to a cluster, that needs `--all-series`.
+    counted: bool,
+    /// The name of the newest archive, as in `history`. Absent if all archives were deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    newest: Option<&'a str>,
+    /// The usual number of days between two backups. Absent if the backups follow no schedule.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    interval_days: Option<i64>,
+    /// The age that the newest backup may have, from `--max-age` or from the schedule. Absent if any age was accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_age_seconds: Option<i64>,
+    findings: Vec<Finding>,
+    /// The archives of the newest good backup, even if the series is not ready. For an incremental backup, the list
+    /// begins with its full backup.
+    to_restore: Vec<&'a str>,
+    /// The time since the last archive of `to_restore` was made. A restore loses the changes of this time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lost_seconds: Option<i64>,
+    /// A description of what a restore would lose. Absent if the series is ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    loss: Option<String>,
+    /// The steps that restore `to_restore`. They do not need root, unless files must get their owners back.
+    steps: Vec<RestoreStep>,
+    /// The items of earlier backups that the newest intact backup lacks.
+    #[serde(skip_serializing_if = "<[Loss]>::is_empty")]
+    lost_items: &'a [Loss],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    contents: Option<&'a SeriesContents>,
+    /// All backups of the series, the oldest first.
+    history: Vec<SeriesBackup<'a>>,
+}
+
+/// One backup of a series.
+#[derive(Debug, Serialize, JsonSchema)]
+struct SeriesBackup<'a> {
+    /// The name of the file. It is also in `archives`, unless the file was deleted or was not verified.
+    archive: &'a str,
+    /// `pass`, `fail` or `inconclusive`. An intact archive passes even if no rules match it.
+    verdict: Overall,
+    /// The size of the file.
+    bytes: u64,
+    /// The size of the content before compression. Only present if the archive passes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content_bytes: Option<u64>,
+    /// When it was taken (RFC 3339).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    made: Option<String>,
+    /// Whether the archive holds only the changes since an earlier backup.
+    incremental: bool,
+    /// Whether the archive no longer exists. Its result was stored by an earlier audit.
+    deleted: bool,
+}
+
+impl<'a> SeriesDocument<'a> {
+    pub(crate) fn of(series: &'a Series, audit: &Audit, records: &[ArchiveRecord], names: &mut DatabaseNames) -> Self {
+        let now = audit.options.restore_time;
+        Self {
+            name: &series.name,
+            verdict: series.verdict.as_str(),
+            counted: audit.series.are_counted,
+            newest: series.newest().map(|newest| &*newest.path),
+            interval_days: series.interval_days,
+            max_age_seconds: series.max_age.map(|max_age| max_age.as_secs()),
+            findings: series.findings.iter().map(Finding::from).collect(),
+            to_restore: series.restored().map(|backup| &*backup.path).collect(),
+            lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),
+            loss: series.loss(now),
+            steps: series.steps(records, &audit.options.series, names).into_iter().map(RestoreStep::from).collect(),
+            lost_items: &series.losses,
+            contents: series.contents.as_ref(),
+            history: series.backups.iter().map(SeriesBackup::of).collect(),
+        }
+    }
+}
+
+impl<'a> SeriesBackup<'a> {
+    fn of(backup: &'a Backup) -> Self {
+        Self {
+            archive: &backup.path,
+            verdict: match backup.condition {
+                Condition::Intact => Overall::Pass,
+                Condition::Failed(_) => Overall::Fail,
+                Condition::Unchecked(_) => Overall::Inconclusive,
+            },
+            bytes: backup.bytes,
+            content_bytes: backup.content_bytes,
+            made: backup.start().map(|time| time.to_string()),
+            incremental: backup.is_incremental,
+            deleted: backup.is_deleted,
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Writes the series of an audit as text: their newest backups, their findings and their restore steps.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use veritar_core::code::Severity;
+use veritar_core::{counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
+use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
+
+use super::{AuditTextOptions, Explained, styled, word, write_restore_step};
+use crate::assessment::Audit;
+use crate::ordinary::Series;
+use crate::ordinary::{Backup, Condition};
+use crate::readiness::Readiness;
+use crate::restore::DatabaseNames;
+
+/// On a terminal, the report lists at most this many series that do not count, unless it is verbose.
+const MAX_UNCOUNTED: usize = 5;
+
+/// Writes everything about the series of an audit.
+pub(crate) fn write_series(
+    out: &mut dyn TextWriter,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+    options: AuditTextOptions,
+) -> io::Result<()> {
+    let counted = audit.series.counted();
+    let is_brief = options.is_brief(out);
+    let mut explained = Explained::new();
+    for series in counted {
+        write_status(out, series, audit, records)?;
+        write_findings(out, series, is_brief, &mut explained)?;
+        if let Some(loss) = series.loss(audit.options.restore_time) {
+            out.headline(&format!("{YELLOW}A restore loses{YELLOW:#} "), &format!("{loss}."))?;
+        }
+        writeln!(out)?;
+    }
+    if options.has_steps {
+        let mut names = DatabaseNames::default();
+        counted.iter().try_for_each(|series| write_steps(out, series, audit, records, &mut names))?;
+    }
+
+    if !audit.series.are_counted {
+        write_uncounted(out, &audit.series.listed, options)?;
+    }
+    for (name, reason) in &audit.series.left_out {
+        out.headline(&format!("  ignored series {}: ", escaped(name.as_bytes())), reason)?;
+    }
+    if options.has_audit_hints {
+        write_other_files(out, &audit.series.other_files, options)?;
+        write_hints(out, audit, options)?;
+    }
+    Ok(())
+}
+
+/// Writes the name of a series, its newest backup and, if a restore needs another one, that backup.
+fn write_status(out: &mut dyn TextWriter, series: &Series, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
+    // On a terminal, the last line of the report gives the verdict on an only series.
+    let is_alone = audit.sets.is_empty() && audit.series.listed.len() == 1 && out.width().is_some();
+    let verdict = if is_alone { String::new() } else { format!("{} ", styled(series.verdict)) };
+    out.headline(&format!("{verdict}series {}: ", escaped(series.name.as_bytes())), &describe_history(series))?;
+
+    if let Some(newest) = series.newest() {
+        write_backup(out, "newest", newest)?;
+    }
+    if let Some(fallback) = series.fallback() {
+        write_backup(out, "last good", fallback)?;
+    }
+
+    let rehearsals = series.backups.iter().filter_map(|backup| records.get(backup.record?)?.rehearsed.as_ref());
+    if let Some(last) =
+        rehearsals.max_by_key(|rehearsal| rehearsal.started).filter(|last| last.verdict == Overall::Pass)
+    {
+        let date = last.started.strftime("%Y-%m-%d");
+        writeln!(out, "  {:<10} restored in {:.1} s on {date}", "rehearsal", last.recovery_seconds)?;
+    }
+    Ok(())
+}
+
+/// Says how many archives a series has, where they are, and how often they are made.
+fn describe_history(series: &Series) -> String {
+    let mut text = counted(series.existing().count(), "archive");
+    let directories: BTreeSet<&str> = series.existing().map(|backup| parent_path_str(&backup.path)).collect();
+    if directories.len() > 1 {
+        text += &format!(" in {} directories", directories.len());
+    }
+    match series.interval_days {
+        None => {}
+        Some(1) => text += ", made daily",
+        Some(days) => text += &format!(", made every {days} days"),
+    }
+    for condition in ["failed", "unchecked"] {
+        let count = series.existing().filter(|backup| backup.condition.as_str() == condition).count();
+        if count > 0 {
+            text += &format!(", {count} {condition}");
+        }
+    }
+    text
+}
+
+/// Writes the row for one backup. It is never word-wrapped, but the path gets a line of its own if the row is too long.
+fn write_backup(out: &mut dyn TextWriter, label: &str, backup: &Backup) -> io::Result<()> {
+    let (style, condition) = match &backup.condition {
+        Condition::Intact if backup.may_have_lost_data => (YELLOW, "possibly damaged"),
+        condition @ Condition::Intact => (GREEN, condition.as_str()),
+        condition @ Condition::Failed(_) => (RED, condition.as_str()),
+        condition @ Condition::Unchecked(_) => (YELLOW, condition.as_str()),
+    };
+    let path = escaped(backup.path.as_bytes()).to_string();
+    let label = format!("  {label:<10} ");
+    let facts = format!(", {}, {}", backup.time_text(), human_bytes(backup.bytes));
+
+    let columns = label.len() + condition.len() + facts.len() + "  ".len() + path.chars().count();
+    let fits = out.width().is_none_or(|width| columns <= width);
+    let separator = if fits { "  ".to_owned() } else { format!("\n{}", " ".repeat(label.len())) };
+    writeln!(out, "{label}{style}{condition}{style:#}{facts}{separator}{path}")
+}
+
+fn write_findings<'a>(
+    out: &mut dyn TextWriter,
+    series: &'a Series,
+    is_brief: bool,
+    explained: &mut Explained<'a>,
+) -> io::Result<()> {
+    for severity in [Severity::Error, Severity::Warning, Severity::Info] {
+        for finding in series.findings.iter().filter(|finding| finding.severity == severity) {
+            write_message(out, finding)?;
+            // The audit's own warnings are rare and need action. Those of an archive tend to recur every night.
+            let is_important = severity == Severity::Error
+                || (severity == Severity::Warning && ["audit", "loss"].contains(&finding.code.area()));
+            if (is_important || !is_brief) && explained.insert((finding.why(), finding.fix())) {
+                explain_finding(out, finding, "")?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn write_steps(
+    out: &mut dyn TextWriter,
+    series: &Series,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+    names: &mut DatabaseNames,
+) -> io::Result<()> {
+    let steps = series.steps(records, &audit.options.series, names);
+    if steps.is_empty() {
+        return Ok(());
+    }
+    let subject = format!("How to restore {} ", escaped(series.name.as_bytes()));
+    out.headline(&subject, "(in bash; stop if a step fails):")?;
+    for (step, number) in steps.into_iter().zip(1..) {
+        write_restore_step(out, number, &step.into())?;
+    }
+    writeln!(out)
+}
+
+/// Writes a line for each series that does not count for the verdict.
+fn write_uncounted(out: &mut dyn TextWriter, listed: &[Series], options: AuditTextOptions) -> io::Result<()> {
+    let shown = if options.is_brief(out) { MAX_UNCOUNTED } else { listed.len() };
+    for series in listed.iter().take(shown) {
+        let error = series.findings.iter().find(|finding| finding.severity == Severity::Error);
+        let detail = match (error, series.newest()) {
+            (Some(error), _) => format!("; {}", escaped_message(&error.message)),
+            (None, Some(newest)) => format!("; the newest archive is {}", escaped(newest.path.as_bytes())),
+            (None, None) => String::new(),
+        };
+        let subject = format!("  other series {}: ", escaped(series.name.as_bytes()));
+        out.headline(&subject, &format!("{}{detail}", word(series.verdict)))?;
+    }
+    let more = listed.len().saturating_sub(shown);
+    if more > 0 {
+        writeln!(out, "  {more} more other series; --verbose lists all")?;
+    }
+    if !listed.is_empty() && options.has_audit_hints {
+        out.prose("", "Other series do not count for the verdict on a cluster; use --all-series to include them.")?;
+    }
+    Ok(())
+}
+
+fn write_other_files(out: &mut dyn TextWriter, files: &[String], options: AuditTextOptions) -> io::Result<()> {
+    if options.is_verbose {
+        for file in files {
+            writeln!(out, "  ignored file {}: it does not look like a backup", escaped(file.as_bytes()))?;
+        }
+    }
+    let advice = if options.is_verbose { "" } else { "; --verbose gives the names" };
+    match files.len() {
+        0 => Ok(()),
+        1 => out.prose("", &format!("1 other file does not look like a backup and was ignored{advice}.")),
+        count => out.prose("", &format!("{count} other files do not look like backups and were ignored{advice}.")),
+    }
+}
+
+/// Writes what the audit has assumed, and the options that change it.
+fn write_hints(out: &mut dyn TextWriter, audit: &Audit, options: AuditTextOptions) -> io::Result<()> {
+    for name in audit.series.guessed_clusters.iter().take(MAX_UNCOUNTED) {
+        let text = format!(
+            "Only its name suggests that {} belongs to a cluster. If it does not, add `--not-cluster {}`.",
+            escaped(name.as_bytes()),
+            shell_quoted(name)
+        );
+        out.prose("", &text)?;
+    }
+
+    let counted = audit.series.counted();
+    if audit.options.max_age.is_none() {
+        let ready = || counted.iter().filter(|series| series.verdict == Readiness::Ready);
+        for series in ready().filter(|series| series.max_age.is_none()).take(MAX_UNCOUNTED) {
+            let name = escaped(series.name.as_bytes());
+            out.prose("", &format!("The age of {name} was not checked, because it has no schedule yet."))?;
+        }
+        if ready().next().is_some() {
+            out.prose("", "Use --max-age to set your own limit for the age of the newest backups.")?;
+        }
+    }
+    if options.has_steps && options.is_brief(out) && counted.iter().any(|series| !series.to_restore.is_empty()) {
+        out.prose("", "Use --no-steps to omit the restore steps.")?;
+    }
+    Ok(())
+}

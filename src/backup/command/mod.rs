@@ -1,0 +1,354 @@
+//! Backs up the output of an arbitrary command, or an existing file or directory.
+//!
+//! ```text
+//! command ──► standard output ──────┐
+//!       └───► file or directory ────┴──► archive
+//! ```
+//! veritar does not know in advance what kind of data this is, so all rule sets apply. If the command created the file
+//! or directory, veritar deletes it after reading it.
+
+mod cleanup;
+mod created;
+mod database_file;
+mod file_clock;
+mod mounts;
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use veritar_archive::{DatabaseLimits, PackOptions, estimate_size, is_sqlite_file, pack};
+use veritar_core::escaped_path;
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::naming::{command_series, named_archive_name, sanitize};
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product_file;
+use crate::publish::Target;
+use crate::run::{Command, PathState};
+use cleanup::{Cleanup, PendingRemoval};
+
+const BACKUP_ACTION: &str = "run the backup command";
+
+/// An empty name usually comes from an unset variable. It is accepted, because existing series may have it.
+const EMPTY_NAME: &str = "--name is empty, so all unnamed backups of this host form one series; set a name";
+
+/// Options for a backup that runs an arbitrary command.
+#[derive(Debug, Clone)]
+pub struct CommandOptions {
+    /// A name for the data, such as `shop`. The archives and their series are named after it.
+    pub name: String,
+    /// The command, which writes the backup to standard output or to `path`. Without a command, `path` is backed up as
+    /// it is.
+    pub command: Option<Command>,
+    /// The file or directory to back up.
+    pub path: Option<PathBuf>,
+    /// The suffix of the archive, such as `sql`. The default is the suffix of the file at `path`, or `tar` for a
+    /// directory.
+    pub suffix: Option<String>,
+    /// The target of the backup, which must not be inside `path`. veritar also records `path` in the target while the
+    /// command runs, so that later runs can report a `path` that a crash left behind. With `None`, there is neither a
+    /// check nor a record.
+    pub target: Option<Target>,
+}
+
+/// Backs up the output of a command.
+#[derive(Debug)]
+pub struct CommandBackup {
+    options: CommandOptions,
+    cleanup: Cleanup,
+    /// This is set between [`Product::create_data`] and [`Product::write_archive`].
+    prepared: Option<PreparedPath>,
+}
+
+/// The state of [`CommandOptions::path`] before it is read.
+#[derive(Debug)]
+struct PreparedPath {
+    /// The result of the command that writes the path. It is `Ok` if there is no such command.
+    result: Result<(), BackupError>,
+    /// This is set if the path did not exist before the command.
+    pending_removal: Option<PendingRemoval>,
+}
+
+impl CommandBackup {
+    /// Creates the backup with these options.
+    pub fn new(options: CommandOptions) -> Self {
+        Self { options, cleanup: Cleanup::default(), prepared: None }
+    }
+
+    /// Returns the suffix of the archive without its leading dot. It is empty if the options suggest none.
+    fn suffix(&self) -> String {
+        let suffix = match (&self.options.suffix, &self.options.path) {
+            (Some(suffix), _) => suffix.clone(),
+            (None, Some(path)) => suffix_of(path),
+            (None, None) => String::new(),
+        };
+        sanitize(suffix.trim_start_matches('.'))
+    }
+
+    /// Runs the command if it writes to a path. A command that writes to standard output runs later, while the archive
+    /// is written.
+    fn prepare_path(&mut self, context: &BackupContext) -> PreparedPath {
+        let CommandOptions { command, path, .. } = &self.options;
+        // Only a path that the command writes may be deleted. Without a command, `path` is the user's own data.
+        let written_by_command = if command.is_some() { path.as_deref() } else { None };
+        // This deletes nothing. It only notes whether the path is absent before the command starts.
+        let pending_removal = match self.cleanup.begin(written_by_command, context) {
+            Ok(pending_removal) => pending_removal,
+            Err(error) => return PreparedPath { result: Err(error), pending_removal: None },
+        };
+
+        let result = match (command, path) {
+            (Some(command), Some(path)) => run_into(command, path, context),
+            _ => Ok(()),
+        };
+        PreparedPath { result, pending_removal }
+    }
+
+    fn read_action(path: &Path) -> String {
+        format!("read {}", escaped_path(path))
+    }
+}
+
+impl Product for CommandBackup {
+    fn name(&self) -> &'static str {
+        "command"
+    }
+
+    fn series(&self) -> String {
+        command_series(&self.options.name)
+    }
+
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
+        let CommandOptions { name, command, path, target, .. } = &self.options;
+        if let Some(command) = command
+            && !command.is_installed()
+        {
+            return Err(BackupError::Refused(format!(
+                "cannot run `{}`, because the program was not found; check its name and PATH",
+                command.describe()
+            )));
+        }
+
+        let mut inspection = Inspection {
+            name: named_archive_name(name, &context.now),
+            family: command_series(name),
+            suffix: Some(self.suffix()),
+            ..Inspection::default()
+        };
+        if let Some(target) = target {
+            self.cleanup = Cleanup::read(target, name)?;
+            inspection.warnings = self.cleanup.warnings();
+        }
+        if name.trim().is_empty() {
+            inspection.warnings.push(EMPTY_NAME.to_owned());
+        }
+        if let Some(path) = path {
+            inspection.facts.push(("path", escaped_path(path).to_string()));
+            product_file::check_target(target.as_ref().and_then(Target::directory), path)?;
+        }
+
+        if let (Some(path), None) = (path, command) {
+            let size = if path.is_dir() {
+                estimate_size(path, &pack_options(context))
+            } else {
+                path.metadata().map(|metadata| metadata.len())
+            };
+            inspection.expected_bytes = Some(size.map_err(|error| {
+                BackupError::Refused(format!("failed to read {}: {error}; check --path", escaped_path(path)))
+            })?);
+        }
+        Ok(inspection)
+    }
+
+    fn plan(&self) -> Vec<PlannedStep> {
+        let CommandOptions { command, path, .. } = &self.options;
+        let mut steps = Vec::new();
+        if let Some(command) = command {
+            steps.push(PlannedStep::command(BACKUP_ACTION, command));
+        }
+        if let Some(path) = path {
+            steps.push(PlannedStep::internal(Self::read_action(path)));
+        }
+        steps
+    }
+
+    fn create_data(&mut self, context: &BackupContext) -> Option<String> {
+        self.prepared = Some(self.prepare_path(context));
+        Some(self.suffix())
+    }
+
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+        let PreparedPath { result, pending_removal } =
+            self.prepared.take().unwrap_or_else(|| self.prepare_path(context));
+
+        let written = result.and_then(|()| match (&self.options.path, &self.options.command) {
+            (Some(path), _) => copy(path, context, out),
+            (None, Some(command)) => context.stream(BACKUP_ACTION, command, out).map(|_| ProductReport::default()),
+            (None, None) => Err(BackupError::not_inspected()),
+        });
+
+        // This deletes the path if the command provably created it, even after a failure. If its files may be the only
+        // copy of their data, the deletion is postponed to `clean_up`, which requires a published archive.
+        if let Some(pending_removal) = pending_removal {
+            self.cleanup.finish(pending_removal, context);
+        }
+        written
+    }
+
+    fn clean_up(&mut self, context: &BackupContext, is_published: bool) -> ProductReport {
+        // If the run ended after the command but before `write_archive`, the output of the command is still there.
+        if let Some(PreparedPath { pending_removal: Some(pending_removal), .. }) = self.prepared.take() {
+            self.cleanup.finish(pending_removal, context);
+        }
+        let postponed_warning = self.cleanup.finish_postponed(is_published, context);
+
+        let mut warnings = context.take_warnings();
+        warnings.extend(postponed_warning);
+        ProductReport { warnings, ..ProductReport::default() }
+    }
+}
+
+fn pack_options(context: &BackupContext) -> PackOptions<'_> {
+    PackOptions {
+        wait_for_writers: true,
+        databases: Some(DatabaseLimits::default()),
+        stop: Some(&context.stop),
+        ..PackOptions::default()
+    }
+}
+
+/// Returns `tar` for a directory, and the extension of a file, which may be empty.
+///
+/// If the command has yet to create the path, the result is a guess: a name without an extension is taken for a
+/// directory. [`Product::create_data`] corrects a wrong guess.
+fn suffix_of(path: &Path) -> String {
+    let is_directory = match path.metadata() {
+        Ok(metadata) => metadata.is_dir(),
+        Err(_) => path.extension().is_none(),
+    };
+    if is_directory { "tar".to_owned() } else { path.extension().unwrap_or_default().to_string_lossy().into_owned() }
+}
+
+/// Runs a command that writes to `path`, and checks that it has written something there.
+fn run_into(command: &Command, path: &Path, context: &BackupContext) -> Result<(), BackupError> {
+    let before = PathState::at(path);
+    let command = command.clone().writing_to(path);
+    context.stream(BACKUP_ACTION, &command, &mut io::sink())?;
+
+    if PathState::at(path) == before {
+        return Err(BackupError::Refused(format!(
+            "`{}` succeeded, but wrote nothing to {}; check that the command and --path use the same path",
+            command.describe(),
+            escaped_path(path)
+        )));
+    }
+    Ok(())
+}
+
+/// Writes `path` to `out`. A file is copied, and a directory is packed as a tar.
+fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+    context.notify(&CommandBackup::read_action(path));
+    let mut report = ProductReport::default();
+    if path.is_dir() {
+        report.add_packed(&pack(path, &pack_options(context), out)?);
+    } else {
+        let file = product_file::open(path)?;
+        let file = file.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
+        // A read error is reported when the file is copied.
+        if is_sqlite_file(&file).unwrap_or(false) {
+            return database_file::copy(path, context, out);
+        }
+        product_file::copy(path, &file, context, out)?;
+    }
+    Ok(report)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use veritar_core::KnownSecrets;
+    use veritar_verify::VerifyOptions;
+
+    use super::*;
+    use crate::encrypt::ArchiveEncoding;
+    use crate::pipeline::{BackupOptions, OnFailure, back_up};
+    use crate::publish::Retention;
+
+    fn context() -> BackupContext {
+        let now = jiff::Timestamp::new(1_631_549_510, 0).unwrap().in_tz("UTC").unwrap();
+        BackupContext::new(Arc::default(), now, Arc::new(|_| {}))
+    }
+
+    /// Returns a backup of `path`. If there is a `script`, it gets the path as `$0`.
+    fn backup_of(path: &Path, script: Option<&str>) -> CommandBackup {
+        let command = script.map(|script| Command::new("sh").args(["-ec", script]).arg(path));
+        let path = Some(path.to_owned());
+        CommandBackup::new(CommandOptions { name: "shop".to_owned(), command, path, suffix: None, target: None })
+    }
+
+    fn options(target: &Path) -> BackupOptions {
+        BackupOptions {
+            target: target.into(),
+            required_mount: None,
+            lock_timeout: Duration::ZERO,
+            name: None,
+            series: None,
+            plan_entry: None,
+            encoding: ArchiveEncoding::default(),
+            verify: VerifyOptions::default(),
+            items: Default::default(),
+            can_decrypt: true,
+            read_back: false,
+            object_lock: None,
+            redundancy: None,
+            retention: Retention::default(),
+            on_failure: OnFailure::Keep,
+        }
+    }
+
+    /// The help of `--suffix` promises the suffix of the file, or `tar` for a directory.
+    #[test]
+    fn the_suffix_depends_on_what_the_path_turns_out_to_be() {
+        const FILE: &str = "echo rows > $0";
+        const DIRECTORY: &str = "mkdir $0; echo rows > $0/table";
+        for (name, script, suffix) in
+            [("dump", FILE, ""), ("dump.sql", FILE, ".sql"), ("dump", DIRECTORY, ".tar"), ("dump.d", DIRECTORY, ".tar")]
+        {
+            for exists_before in [false, true] {
+                let (source, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+                let path = source.path().join(name);
+                if exists_before {
+                    let status = std::process::Command::new("sh").args(["-ec", script]).arg(&path).status();
+                    assert!(status.unwrap().success());
+                }
+                let mut product = backup_of(&path, if exists_before { None } else { Some(script) });
+                let result = back_up(&mut product, &options(target.path()), &context(), &mut KnownSecrets::default());
+
+                let archive = &result.receipt.archive;
+                assert!(archive.ends_with(&format!("-1631549510+0000{suffix}")), "{name}, {script}: {archive}");
+                assert_eq!(result.receipt.family, command_series("shop"));
+                assert_eq!(path.exists(), exists_before);
+
+                let files = std::fs::read_dir(target.path()).unwrap();
+                let mut names: Vec<String> =
+                    files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
+                names.retain(|name| name != ".veritar.lock");
+                assert!(names.len() == 2 && names.iter().all(|name| name.starts_with(archive)), "{names:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_output_is_deleted_if_the_run_ends_before_it_is_read() {
+        let source = tempfile::tempdir().unwrap();
+        let path = source.path().join("dump");
+        let mut product = backup_of(&path, Some("echo rows > $0"));
+        product.create_data(&context());
+        assert!(path.exists());
+        product.clean_up(&context(), false);
+        assert!(!path.exists());
+    }
+}

@@ -1,0 +1,207 @@
+//! Runs external commands: streams their stdout, keeps the end of their stderr, and never leaves a process behind.
+//!
+//! ```text
+//! secret ──► stdin │ program │ stdout ──► out
+//!                  │         │ stderr ──► a thread: the last 64 KiB, and progress messages
+//! ```
+//! No shell is involved. The program runs in its own process group with `LC_ALL=C`. It inherits neither the `VERITAR_*`
+//! variables nor any descriptors above 2. Only exit code 0 is a success. Secrets are passed on stdin or in the
+//! environment, and are removed from all messages.
+//!
+//! veritar terminates a running program after a stop request, a write error or a panic. It also does so if the program
+//! *stalls*, which means that it writes nothing for too long. The whole group gets SIGTERM, and SIGKILL after a grace
+//! period.
+//!
+//! If veritar itself is killed by SIGKILL, the program keeps running until its next write fails. A command can ask for
+//! a watchdog, which is a second process that sends SIGTERM at once in that case.
+
+mod command;
+mod watchdog;
+mod redact;
+mod process;
+mod stderr;
+mod progress;
+mod error;
+mod path_state;
+
+pub use command::{Command, REDACTED};
+pub use error::{CommandError, CommandFailure, ExitStatus};
+pub(crate) use path_state::PathState;
+pub use process::isolated;
+pub use progress::{CommandProgress, ProgressHandler};
+pub(crate) use redact::Redactor;
+pub use stderr::MAX_STDERR_BYTES;
+
+use std::io::{self, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant, SystemTime};
+
+use serde::{Deserialize, Serialize};
+
+use process::{ChildProcess, ProgramState};
+use stderr::StderrReader;
+
+const READ_BYTES: usize = 256 << 10;
+
+/// How long to wait for the end of stdout after the program has exited, if a background process keeps it open.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// A command that was started, and how it ended.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CommandRun {
+    /// The way in which the program ended.
+    pub exit: ExitStatus,
+    /// The process ID, which may belong to another process by now.
+    pub pid: u32,
+    /// The number of bytes of stdout that were passed on.
+    pub stdout_bytes: u64,
+    /// The time at which the program started.
+    pub started: SystemTime,
+    /// The time for which the program ran.
+    pub duration: Duration,
+    /// The last [`MAX_STDERR_BYTES`] of stderr, with secrets removed. They are not escaped, so use
+    /// [`CommandRun::stderr_lines`] to show them.
+    pub stderr_tail: Vec<u8>,
+    /// Whether the program left a background process that holds its stdout open.
+    pub left_background: bool,
+}
+
+/// Runs `command` and writes its stdout to `out`. Lines of its stderr are passed to `progress`, escaped and without
+/// secrets. If they arrive faster than `progress` handles them, some are skipped.
+///
+/// `stop` is checked twenty times a second, but not during a write to `out`. A writer that can block for a long time
+/// must therefore check `stop` itself. `out` is not flushed.
+///
+/// # Errors
+/// Fails if the exit code is not 0, or the output is incomplete.
+pub fn run_command(
+    command: &Command,
+    out: &mut dyn Write,
+    stop: &AtomicBool,
+    progress: &mut dyn FnMut(&str),
+) -> Result<CommandRun, CommandError> {
+    let started = SystemTime::now();
+    let clock = Instant::now();
+    let error = |cause, run| CommandError { command: command.describe(), cause, run };
+    if stop.load(Ordering::Relaxed) {
+        return Err(error(CommandFailure::Stopped, None));
+    }
+
+    let mut process = ChildProcess::start(command).map_err(|cause| error(cause, None))?;
+    let stderr = process.take_stderr().map(|stderr| StderrReader::start(stderr, Redactor::new(command.secrets())));
+    let mut stderr = match stderr.transpose() {
+        Ok(stderr) => stderr,
+        Err(cause) => return Err(error(CommandFailure::Monitor(cause), None)),
+    };
+
+    let mut out = CountingWriter { out, bytes: 0 };
+    let streamed = stream(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
+    let left_background = streamed.is_ok() && process.is_stdout_open();
+    let (exit, cause) = match streamed {
+        Ok(()) => match process.reap() {
+            Ok(exit) => (exit, failure(exit)),
+            Err(error) => (ExitStatus::Unknown, Some(CommandFailure::Monitor(error))),
+        },
+        Err(cause) => (process.terminate(), Some(cause)),
+    };
+
+    let stderr_tail = stderr.as_mut().map(|stderr| stderr.finish(progress)).unwrap_or_default();
+    let pid = process.pid();
+    let duration = clock.elapsed();
+    let run = CommandRun { exit, pid, stdout_bytes: out.bytes, started, duration, stderr_tail, left_background };
+    match cause {
+        None => Ok(run),
+        Some(cause) => Err(error(cause, Some(run))),
+    }
+}
+
+/// Copies stdout until the program has exited and all its output has been read. Processes that the program leaves in
+/// the background are not terminated, because they may be wanted: the start command of a Docker engine leaves the
+/// engine running.
+fn stream(
+    command: &Command,
+    process: &mut ChildProcess,
+    stderr: Option<&StderrReader>,
+    stop: &AtomicBool,
+    progress: &mut dyn FnMut(&str),
+    out: &mut CountingWriter<'_>,
+) -> Result<(), CommandFailure> {
+    let mut buffer = vec![0; READ_BYTES];
+    let mut last_output = Instant::now();
+    let path_state = || command.output.as_deref().and_then(PathState::at);
+    let mut last_path_state = path_state();
+    while !process.has_exited().map_err(CommandFailure::Monitor)? {
+        if let Some(stderr) = stderr {
+            stderr.forward_lines(progress);
+        }
+        if stop.load(Ordering::Relaxed) {
+            return Err(CommandFailure::Stopped);
+        }
+
+        let last_activity = stderr.map_or(last_output, StderrReader::last_activity).max(last_output);
+        let time_left = command.stall_timeout.saturating_sub(last_activity.elapsed());
+        if time_left.is_zero() {
+            // A silent program has not stalled if it has changed its output path since the last check.
+            let current = path_state();
+            if current == last_path_state {
+                return Err(CommandFailure::TimedOut(command.stall_timeout));
+            }
+            last_path_state = current;
+            last_output = Instant::now();
+            continue;
+        }
+        if out.copy(process, time_left, ProgramState::Running, &mut buffer)? > 0 {
+            // The time is taken after the write, so that a slow `out` does not count as a stall of the program.
+            last_output = Instant::now();
+        }
+    }
+
+    // All remaining output of the program is in the pipe by now, and is read completely. A background process that
+    // still holds the pipe may add more for up to `LINGER`.
+    let exited = Instant::now();
+    let mut unread_bytes = process.buffered_bytes().map_err(CommandFailure::Monitor)?;
+    while process.is_stdout_open() {
+        if unread_bytes == 0 && exited.elapsed() >= LINGER {
+            break;
+        }
+        unread_bytes = unread_bytes.saturating_sub(out.copy(process, LINGER, ProgramState::Exited, &mut buffer)?);
+    }
+    Ok(())
+}
+
+/// The destination of the program's stdout, with the number of bytes written to it.
+struct CountingWriter<'a> {
+    out: &'a mut dyn Write,
+    bytes: u64,
+}
+
+impl CountingWriter<'_> {
+    /// Copies the next piece of output, and returns its size. Returns 0 if nothing arrives within `timeout`.
+    fn copy(
+        &mut self,
+        process: &mut ChildProcess,
+        timeout: Duration,
+        state: ProgramState,
+        buffer: &mut [u8],
+    ) -> Result<u64, CommandFailure> {
+        if !process.wait(timeout, state).map_err(CommandFailure::Monitor)? {
+            return Ok(0);
+        }
+        let read = match process.read(buffer) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => 0,
+            read => read.map_err(CommandFailure::Monitor)?,
+        };
+        self.out.write_all(buffer.get(..read).unwrap_or_default()).map_err(CommandFailure::Output)?;
+        self.bytes += read as u64;
+        Ok(read as u64)
+    }
+}
+
+fn failure(exit: ExitStatus) -> Option<CommandFailure> {
+    match exit {
+        ExitStatus::Code(0) => None,
+        ExitStatus::Code(code) => Some(CommandFailure::Exit(code)),
+        ExitStatus::Signal(signal) => Some(CommandFailure::Signal(signal)),
+        ExitStatus::Unknown => Some(CommandFailure::Monitor(io::Error::other("exit status is unknown"))),
+    }
+}

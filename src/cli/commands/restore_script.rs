@@ -1,0 +1,75 @@
+//! `veritar restore-script`: prints the SQL that restores a dump.
+
+use std::io::{self, BufWriter};
+use std::sync::Arc;
+
+use clap::{Args as ClapArgs, ValueHint};
+use veritar_core::code::OnError;
+use veritar_io::ArchivePath;
+use veritar_rehearse::{Failure, VerifiedArchive, write_restore_script};
+use veritar_verify::Progress;
+
+use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{CheckArgs, ReadArgs, options};
+use crate::cli::read::restorable::{accepting_unknown_products, batch_of, open};
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+
+const EXAMPLES: &str = "\
+Examples:
+  # Restore a PostgreSQL dump into a new database
+  veritar restore-script shop.dump --database shop2 | psql -X -q -d postgres
+
+  # Restore a MariaDB dump into a server in a container
+  veritar restore-script shop.sql.gz | docker exec -i db mariadb";
+
+#[derive(Debug, ClapArgs)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct RestoreScriptArgs {
+    /// Dump of PostgreSQL, MySQL or MariaDB
+    #[arg(value_name = "DUMP", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    pub(crate) dump: ArchivePath,
+
+    /// Name of the new database
+    ///
+    /// The default is the original name, or `restored` if the dump states none. The output of pg_dumpall always keeps
+    /// its names. So does a MySQL dump that selects its databases or refers to them by name.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    database: Option<String>,
+
+    #[command(flatten)]
+    checks: CheckArgs,
+
+    #[command(flatten)]
+    pub(crate) reading: ReadArgs,
+}
+
+pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
+    let path = &args.dump;
+    options::check_archives(std::slice::from_ref(path))?;
+    if path.is_standard_input() || !args.reading.inside.is_empty() {
+        return Err(CliError::Usage("the dump is read several times, so write it to a file first".to_owned()));
+    }
+    let verifying = accepting_unknown_products(&options::verify_options(&args.checks, &args.reading, None)?);
+    let batch = batch_of(vec![path.clone()], verifying, Secrets::gather(&args.reading.keys, false)?);
+    let verified = batch.verify_one(path, batch.options.read.threads, &Arc::new(Progress::of_bytes(path.bytes())));
+    let outcomes = verified.outcomes.map_err(|error| CliError::InputOutput(error.to_string()))?;
+    let outcome = outcomes.last().ok_or_else(|| CliError::InputOutput(format!("{path} was not read")))?;
+
+    let dump = VerifiedArchive { outcome, duration: verified.time, open: &|| open(path) };
+    let mut out = BufWriter::new(io::stdout());
+    if io::IsTerminal::is_terminal(out.get_ref()) {
+        return Err(CliError::Usage(
+            "the script contains the whole dump; pipe it into psql, mariadb or less".to_owned(),
+        ));
+    }
+    match write_restore_script(dump, args.database.as_deref(), &batch.options.read, &mut &batch.secrets, &mut out) {
+        Ok(()) => Ok(Exit::Pass),
+        Err(Failure::InputOutput(message)) => Err(CliError::InputOutput(message)),
+        Err(Failure::Finding(code, message)) => {
+            output::print_error(&format!("{path}: {}: {message}", code.id));
+            Ok(if code.on_error == OnError::Fail { Exit::Fail } else { Exit::Inconclusive })
+        }
+    }
+}

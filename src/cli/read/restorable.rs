@@ -1,0 +1,42 @@
+//! Verifies archives in order to restore them.
+
+use std::sync::Arc;
+
+use veritar_io::ArchivePath;
+use veritar_rehearse::open_directory;
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+use veritar_verify::{Archive, VerifyOptions};
+
+use super::batch::Batch;
+use crate::cli::args::given_records::GivenRecords;
+use crate::cli::args::secrets::{Secrets, SharedSecrets};
+
+pub(crate) fn batch_of(archives: Vec<ArchivePath>, options: VerifyOptions, secrets: Secrets) -> Batch {
+    Batch {
+        exclusions: Arc::default(),
+        archives,
+        records: GivenRecords::default(),
+        checksums: Arc::default(),
+        inside: Vec::new(),
+        options,
+        secrets: SharedSecrets::new(secrets),
+    }
+}
+
+/// Returns the options that `--allow-unknown` would give. Ordinary files can be restored without any rules for them.
+pub(crate) fn accepting_unknown_products(options: &VerifyOptions) -> VerifyOptions {
+    let mut options = options.clone();
+    if options.selection == RuleSelection::Auto {
+        options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
+        options.selection = RuleSelection::AutoOrLast;
+    }
+    options
+}
+
+/// Opens an archive again, or a directory that is a dump.
+pub(crate) fn open(path: &ArchivePath) -> Archive {
+    match path.file() {
+        Some(directory) if path.is_directory() => open_directory(directory),
+        _ => Archive::of(path),
+    }
+}

@@ -1,0 +1,131 @@
+//! Defines how a report describes a member that is a dump or a database.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_archive::{FileName, SingleFile, SqlEngine, SqlProgram};
+
+/// A member that is a dump or a database.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Database {
+    /// The path of the member, without a leading `/` or `./`.
+    pub member: String,
+    /// The format, which decides how the member is restored.
+    pub kind: DatabaseKind,
+    /// The name of the database, if the dump states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The version of the server, if the dump states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// Whether the member is itself compressed, encrypted or a tar.
+    #[serde(default, rename = "packed", skip_serializing_if = "std::ops::Not::not")]
+    pub is_packed: bool,
+    /// Whether the dump or database is known to have no tables, or no rows in any table.
+    #[serde(default, rename = "empty", skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
+}
+
+impl Database {
+    /// Returns the name that `veritar extract` gives a single file: `shop.sql` for `shop.sql.gz.gpg`.
+    pub fn extracted_name(path: &str) -> String {
+        String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
+    }
+
+    /// A report lists at most this many members of each kind that have data, and as many empty ones.
+    pub const MAX_PER_KIND: usize = 50;
+
+    /// Whether `listed` has no room for another member like this one, so that such members may have been left out.
+    #[must_use]
+    pub fn is_at_limit<'a>(&self, listed: impl IntoIterator<Item = &'a Self>) -> bool {
+        let is_alike = |other: &&Self| other.kind == self.kind && other.is_empty == self.is_empty;
+        listed.into_iter().filter(is_alike).count() >= Self::MAX_PER_KIND
+    }
+}
+
+/// The format of a dump or database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DatabaseKind {
+    /// The output of `pg_dumpall`.
+    PostgresServer,
+    /// SQL that `pg_dump` wrote.
+    PostgresSql,
+    /// The output of `pg_dump --format custom`.
+    PostgresCustom,
+    /// The output of `pg_dump --format directory` or `--format tar`.
+    PostgresDirectory,
+    /// A dump of MySQL or MariaDB.
+    Mysql,
+    /// SQL that `sqlite3` wrote.
+    SqliteSql,
+    /// An SQLite database file.
+    Sqlite,
+    /// A snapshot of etcd.
+    EtcdSnapshot,
+    /// A snapshot of Redis or Valkey.
+    RedisSnapshot,
+}
+
+/// The rule set that checks each kind, and the content by which a single file of that kind is recognised.
+const FORMATS: [(DatabaseKind, &str, Option<SingleFile>); 9] = [
+    (DatabaseKind::PostgresServer, "sql-dump", Some(SingleFile::SqlDump)),
+    (DatabaseKind::PostgresSql, "sql-dump", Some(SingleFile::SqlDump)),
+    (DatabaseKind::PostgresCustom, "postgres-custom", Some(SingleFile::PostgresDump)),
+    (DatabaseKind::PostgresDirectory, "postgres-dump", None),
+    (DatabaseKind::Mysql, "sql-dump", Some(SingleFile::SqlDump)),
+    (DatabaseKind::SqliteSql, "sql-dump", Some(SingleFile::SqlDump)),
+    (DatabaseKind::Sqlite, "sqlite", Some(SingleFile::Sqlite)),
+    (DatabaseKind::EtcdSnapshot, "etcd-snapshot", Some(SingleFile::EtcdSnapshot)),
+    (DatabaseKind::RedisSnapshot, "redis", Some(SingleFile::RedisSnapshot)),
+];
+
+/// Whether a rule set describes only files or one database, and no product that has a restore procedure of its own.
+pub fn is_generic_rule_set(id: &str) -> bool {
+    matches!(id, "none" | "bbolt") || FORMATS.iter().any(|(_, rule_set, _)| *rule_set == id)
+}
+
+impl DatabaseKind {
+    /// Returns the kind of a file. It is `None` for SQL, whose kind depends on its writer.
+    pub fn of_file(file: SingleFile) -> Option<Self> {
+        Self::without_sql().find(|(_, _, known)| *known == Some(file)).map(|(kind, ..)| kind)
+    }
+
+    /// Like [`Self::of_file`], for the backups that a rule set recognises.
+    pub fn of_rule_set(id: &str) -> Option<Self> {
+        Self::without_sql().find(|(_, known, _)| *known == id).map(|(kind, ..)| kind)
+    }
+
+    fn without_sql() -> impl Iterator<Item = (Self, &'static str, Option<SingleFile>)> {
+        FORMATS.into_iter().filter(|(_, _, file)| *file != Some(SingleFile::SqlDump))
+    }
+
+    /// Returns the kind of a dump of one database in SQL.
+    pub fn of_engine(engine: SqlEngine) -> Self {
+        match engine {
+            SqlEngine::Postgres => Self::PostgresSql,
+            SqlEngine::Mysql => Self::Mysql,
+            SqlEngine::Sqlite => Self::SqliteSql,
+        }
+    }
+
+    /// Whether the field `databases` of a record may have this kind. Earlier releases reject any other kind there.
+    pub fn is_known_to_all_releases(self) -> bool {
+        self <= Self::EtcdSnapshot
+    }
+
+    /// Returns the kind of the SQL dumps that the named program writes, or `None` if the program is unknown.
+    pub fn of_sql_program(name: &str) -> Option<Self> {
+        const PROGRAMS: [(SqlProgram, DatabaseKind); 7] = [
+            (SqlProgram::PgDump, DatabaseKind::PostgresSql),
+            (SqlProgram::PgDumpAll, DatabaseKind::PostgresServer),
+            (SqlProgram::MysqlDump, DatabaseKind::Mysql),
+            (SqlProgram::MariadbDump, DatabaseKind::Mysql),
+            (SqlProgram::MysqlPump, DatabaseKind::Mysql),
+            (SqlProgram::PhpMyAdmin, DatabaseKind::Mysql),
+            (SqlProgram::Sqlite, DatabaseKind::SqliteSql),
+        ];
+        PROGRAMS.into_iter().find(|(program, _)| program.as_str() == name).map(|(_, kind)| kind)
+    }
+}

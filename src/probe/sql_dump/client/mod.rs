@@ -1,0 +1,71 @@
+//! Finds out what a dump for the clients `mysql` or `sqlite3` restores, and which databases it can change.
+//!
+//! ```text
+//! SQL ──► Splitter ──► statements ──► ClientOutlineReader ──► ClientOutline
+//! ```
+//! Unlike a verification, this follows the client through routines, other delimiters and its own commands. Names are
+//! kept as bytes.
+
+mod reader;
+mod splitter;
+mod statement;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+pub use reader::ClientOutlineReader;
+
+/// A summary of a dump. It contains no data from rows.
+#[derive(Debug, Default)]
+pub struct ClientOutline {
+    /// The tables and views, by database and name. `None` stands for the database in which the restore starts.
+    pub tables: BTreeMap<(Option<Vec<u8>>, Vec<u8>), ClientTable>,
+    /// The databases that the dump selects, creates, drops or writes to.
+    pub databases: BTreeSet<Vec<u8>>,
+    /// Those of the databases that must exist before the dump is loaded.
+    pub expected_databases: BTreeSet<Vec<u8>>,
+    /// Whether the dump writes to the database in which the restore starts.
+    pub uses_initial_database: bool,
+    /// The names before a dot in all definitions. Each is a database, a table or an alias.
+    pub qualifiers: BTreeSet<Vec<u8>>,
+    /// Those of the qualifiers through which the dump, its triggers or its events can write.
+    pub written_qualifiers: BTreeSet<Vec<u8>>,
+    /// Whether the dump changes accounts, or has a statement whose target cannot be read.
+    pub may_change_anything: bool,
+    /// The definers that the dump does not create.
+    pub definers: BTreeSet<Account>,
+    /// The text that ends a statement after the dump.
+    pub delimiter: Vec<u8>,
+    /// The character set of the first table that states one.
+    pub charset: Option<String>,
+    /// The names of the columns whose type is `enum`.
+    pub enum_columns: BTreeSet<Vec<u8>>,
+    /// Whether the dump loads rows while a trigger exists, which may add further ones.
+    pub may_fire_triggers: bool,
+    /// The positions of the statements that configure replication, in order.
+    pub replication: Vec<Range<u64>>,
+    /// The table or view that the statements from each line on are about.
+    pub subjects: BTreeMap<u64, Option<Vec<u8>>>,
+    /// Whether the dump has more objects than an outline can hold, so that the outline is incomplete.
+    pub is_too_large: bool,
+}
+
+/// A table or view that a dump creates.
+#[derive(Debug, Default)]
+pub struct ClientTable {
+    /// Whether it only shows rows that are stored elsewhere.
+    pub is_view: bool,
+    /// The number of rows that the dump loads.
+    pub rows: u64,
+    /// Whether the dump adds or deletes rows that cannot be counted, as with `INSERT … SELECT`.
+    pub has_uncounted_rows: bool,
+}
+
+/// An account of MySQL.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Account {
+    /// The name of the user.
+    pub user: Vec<u8>,
+    /// The pattern of the hosts from which the user may connect.
+    pub host: Vec<u8>,
+}

@@ -1,0 +1,105 @@
+//! Restores a MySQL or MariaDB dump into a temporary server.
+//!
+//! ```text
+//! dump ──► header, outline ──► plan ──► server ──► load ──► messages ──► checks
+//! ```
+//! A dump passes only if the client has read it to its end without an error, no value was changed, each table has as
+//! many rows as the dump, and each view can be queried.
+
+mod checks;
+mod header;
+mod installation;
+mod messages;
+mod server;
+
+use veritar_archive::SqlEngine;
+use veritar_core::{code, escaped_short};
+
+use crate::confinement::{Confinement, Input, Lines, Scratch, Watch};
+use crate::counts::{report_differences, report_figures};
+use crate::plan::{MysqlPlan, filled};
+use crate::script::DEFAULT_DATABASE;
+use crate::source::Source;
+use crate::{Failure, Rehearsal, RehearsalContext};
+use header::Header;
+use installation::Installation;
+use messages::{ClientOutput, END_QUERY, FirstError};
+use server::Server;
+
+/// Restores the dump that begins with `head`. `member` is its path in the archive, unless it is the archive itself.
+pub(crate) fn rehearse(
+    source: &Source<'_>,
+    head: &[u8],
+    member: Option<&str>,
+    scratch: &Scratch,
+    context: &mut RehearsalContext<'_>,
+    rehearsal: &mut Rehearsal,
+) -> Result<(), Failure> {
+    let (options, header) = (context.options, Header::read(head));
+    let installation = Installation::choose(header.version)?;
+    let is_original_version = header.version.is_some_and(|original| original.series() == installation.version.series());
+    if let Some(original) = header.version.filter(|_| !is_original_version) {
+        rehearsal.add(
+            &code::REHEARSE_OTHER_VERSION,
+            format!("the dump is from {original}, but the server is {}", installation.version),
+        );
+    }
+    let confinement = Confinement::new(scratch, &installation.paths(), options, rehearsal)?;
+
+    let outline =
+        rehearsal.rehearsal_only_step("read the dump", || source.client_outline(SqlEngine::Mysql, context))?;
+    let plan = MysqlPlan::new(&outline, header.database.as_deref(), b"veritar_rehearsal");
+    let definers = outline.definers.iter().map(|account| escaped_short(&[&*account.user, &account.host].join(&b'@')));
+    rehearsal.add_prerequisites("definer", definers.filter(|account| account != "root@localhost").collect());
+    rehearsal.add_engine(&installation.version.to_string());
+
+    let watch = Watch::restoring(options, rehearsal);
+    let mut server = rehearsal.step("start the server", || Server::create(&installation, &confinement, &watch))?;
+    let script = plan.script();
+    let (mut output, mut errors) = (Lines::new(ClientOutput::new(&outline)), Lines::<FirstError>::default());
+    let feed = |input: Input<'_>| {
+        let written = script.write(input, |editor| source.stream_text(context, &watch, editor))?;
+        // If the client has stopped reading, the answer is missing.
+        let _ = written.and_then(|()| input.write_all(&filled(END_QUERY, &[&outline.delimiter, &outline.delimiter])));
+        Ok(())
+    };
+    let client = server.client().arguments(["--show-warnings"]);
+    let exit_code =
+        rehearsal.step("load the dump", || confinement.run(client, &watch, feed, &mut output, &mut errors))?;
+    if let Some(error) = errors.finish().0 {
+        return Err(error.explain(&script, &outline, is_original_version));
+    }
+
+    let earlier_errors = rehearsal.error_count();
+    output.finish().report(exit_code, rehearsal)?;
+    let watch = Watch::checking(options);
+    if plan.needs_unused_server() {
+        server = server.without_passwords(&watch)?;
+    }
+    let counts = rehearsal.rehearsal_only_step("count the rows", || checks::count_rows(&plan, &server, &watch))?;
+    report_differences(&counts, rehearsal);
+    checks::query_views(&plan, &server, &watch, is_original_version, rehearsal)?;
+    checks::find_orphans(&server, &watch, rehearsal)?;
+    checks::describe_databases(&plan, member, &server, &watch, rehearsal)?;
+    if !counts.is_empty() {
+        rehearsal.count("MySQL dump", 1, (rehearsal.error_count() == earlier_errors).into());
+    }
+    report_figures(counts, member, rehearsal);
+    Ok(())
+}
+
+/// Writes the script for a real restore.
+pub(crate) fn write_script(
+    source: &Source<'_>,
+    head: &[u8],
+    database: Option<&str>,
+    context: &mut RehearsalContext<'_>,
+    out: Input<'_>,
+) -> Result<std::io::Result<()>, Failure> {
+    let (outline, original) = (source.client_outline(SqlEngine::Mysql, context)?, Header::read(head).database);
+    let wanted = database.map(str::as_bytes).or(original.as_deref()).unwrap_or(DEFAULT_DATABASE.as_bytes());
+    let watch = Watch::checking(context.options);
+    MysqlPlan::new(&outline, original.as_deref(), wanted)
+        .script()
+        .write(out, |editor| source.stream_text(context, &watch, editor))
+}

@@ -1,0 +1,168 @@
+//! Changes single statements of a dump while it is streamed.
+
+use std::io::{self, Write};
+use std::ops::Range;
+
+use veritar_core::{to_u64, to_usize};
+
+/// The name of a database is within this many bytes of the start of a statement.
+const MAX_HELD_BYTES: usize = 4096;
+
+pub(super) enum Edit {
+    Replace(Vec<u8>),
+    Wrap {
+        before: Vec<u8>,
+        after: &'static str,
+    },
+    /// Puts this quoted name in the place of the one after the keyword `DATABASE`.
+    RenameDatabase(Vec<u8>),
+}
+
+impl Edit {
+    pub(super) const OMIT: Self = Self::Replace(Vec::new());
+}
+
+/// A writer that applies edits. It never fails, so that the program or archive behind it is read to its end.
+pub(crate) struct Editor<'a> {
+    edits: &'a [(Range<u64>, Edit)],
+    out: &'a mut (dyn Write + Send),
+    result: io::Result<()>,
+    offset: u64,
+    /// The start of the statement that is being renamed.
+    held: Option<Vec<u8>>,
+}
+
+impl<'a> Editor<'a> {
+    pub(super) fn new(edits: &'a [(Range<u64>, Edit)], out: &'a mut (dyn Write + Send)) -> Self {
+        Self { edits, out, result: Ok(()), offset: 0, held: None }
+    }
+
+    pub(super) fn emit(&mut self, bytes: &[u8]) {
+        if self.result.is_ok() {
+            self.result = self.out.write_all(bytes);
+        }
+    }
+
+    pub(super) fn finish(mut self, epilogue: &[u8]) -> io::Result<()> {
+        // The outline completes a last statement in the same way.
+        if !self.edits.is_empty() {
+            self.write_all(b"\n;")?;
+        }
+        self.emit(epilogue);
+        self.result.and_then(|()| self.out.flush())
+    }
+
+    /// Handles a `piece` of the statement at `position`.
+    fn apply(&mut self, position: &Range<u64>, edit: &Edit, piece: &[u8]) {
+        let is_first = self.offset == position.start;
+        let is_last = self.offset + to_u64(piece.len()) >= position.end;
+        match edit {
+            Edit::Replace(text) => {
+                if is_first {
+                    self.emit(text);
+                }
+                self.emit(&b"\n".repeat(memchr::memchr_iter(b'\n', piece).count()));
+            }
+            Edit::Wrap { before, after } => {
+                if is_first {
+                    self.emit(before);
+                }
+                self.emit(piece);
+                if is_last {
+                    self.emit(after.as_bytes());
+                }
+            }
+            Edit::RenameDatabase(name) => {
+                if is_first {
+                    self.held = Some(Vec::new());
+                }
+                match &mut self.held {
+                    Some(held) => held.extend_from_slice(piece),
+                    None => self.emit(piece),
+                }
+                if let Some(held) = self.held.take_if(|held| is_last || held.len() > MAX_HELD_BYTES) {
+                    self.emit(&renamed(&held, name));
+                }
+            }
+        }
+        if is_last {
+            self.edits = &self.edits[1..];
+        }
+    }
+}
+
+impl Write for Editor<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let offset = self.offset;
+        let up_to = |end: u64| &bytes[..bytes.len().min(to_usize(end.saturating_sub(offset)))];
+        let piece = match self.edits.first() {
+            Some((position, edit)) if position.start <= offset => {
+                let piece = up_to(position.end);
+                self.apply(position, edit, piece);
+                piece
+            }
+            next => {
+                let piece = next.map_or(bytes, |(position, _)| up_to(position.start));
+                self.emit(piece);
+                piece
+            }
+        };
+        self.offset += to_u64(piece.len());
+        Ok(piece.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// If the old name cannot be found, the result is a syntax error, because the statement could change a live database.
+fn renamed(statement: &[u8], name: &[u8]) -> Vec<u8> {
+    let mut is_quoted = false;
+    let words = statement.split(|byte| {
+        is_quoted ^= *byte == b'"';
+        !is_quoted && (byte.is_ascii_whitespace() || *byte == b';')
+    });
+    let (mut start, mut earlier) = (0, [&b""[..]; 2]);
+    for word in words {
+        let [before, last] = earlier;
+        if !word.is_empty() {
+            if last.eq_ignore_ascii_case(b"database") && !before.eq_ignore_ascii_case(b"role") {
+                return [&statement[..start], name, &statement[start + word.len()..]].concat();
+            }
+            earlier = [last, word];
+        }
+        start += word.len() + 1;
+    }
+    [b"NOT_RENAMED ", statement].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn edits_do_not_depend_on_the_pieces() {
+        let parts = [
+            "a\n",
+            "DROP\r\nx;",
+            " b ",
+            "SET y;",
+            "ALTER ROLE \"a database b\" IN DATABASE \"my \"\"shop\" SET z;",
+            "\n",
+        ];
+        let position = |index: usize| to_u64(parts[..index].concat().len())..to_u64(parts[..=index].concat().len());
+        let edits = [
+            (position(1), Edit::OMIT),
+            (position(3), Edit::Wrap { before: b"<".to_vec(), after: ">" }),
+            (position(4), Edit::RenameDatabase(b"new".to_vec())),
+        ];
+        for size in 1..100 {
+            let mut out = Vec::new();
+            let mut editor = Editor::new(&edits, &mut out);
+            parts.concat().as_bytes().chunks(size).for_each(|piece| editor.write_all(piece).unwrap());
+            editor.finish(b"end").unwrap();
+            assert_eq!(out, b"a\n\n b <SET y;>ALTER ROLE \"a database b\" IN DATABASE new SET z;\nend");
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Plans the restore of a PostgreSQL dump with `psql`.
+//!
+//! A dump of one database goes into a new database, whichever database it names. Any other dump keeps its names, and is
+//! refused by a server that has data.
+
+use std::collections::BTreeSet;
+
+use veritar_probe::{Adjustment, CreatedDatabase, DumpOutline};
+
+use super::{Edit, Script, filled, quoted_name, quoted_text};
+
+/// A dump can be converted to these encodings, but no database can have them.
+const CLIENT_ENCODINGS: [&str; 7] = ["BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC"];
+/// Every server has these databases. The script starts in the last one.
+const INITIAL_DATABASES: [&[u8]; 2] = [b"template1", b"postgres"];
+
+const REFUSE_USED_SERVER: &str = r"\connect {}
+DO $$ BEGIN
+    IF EXISTS (SELECT FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1'))
+        OR EXISTS (SELECT FROM pg_stat_user_tables) OR EXISTS (SELECT FROM pg_largeobject_metadata)
+    THEN RAISE 'this server already has data; restore this dump into a new server'; END IF;
+END $$;
+";
+const REFUSE_USED_NAME: &str = "DO $veritar$ BEGIN
+    IF EXISTS (SELECT FROM pg_database WHERE datname = {})
+    THEN RAISE 'the database already exists; give `veritar restore-script` another --database'; END IF;
+END $veritar$;
+";
+const CREATE_TABLESPACE: &str = "SELECT {} WHERE (pg_stat_file({}, true)).isdir
+    AND NOT EXISTS (SELECT FROM pg_tablespace WHERE spcname = {}) \\gexec\n";
+const IF_TABLESPACE: &str =
+    "DO $veritar$ BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_tablespace WHERE spcname = {}) THEN ";
+const ELSE_DEFAULT_TABLESPACE: &str = " ELSE SET default_tablespace = ''; END IF; END $veritar$;";
+const NO_TRANSACTION_TIMEOUT: &str =
+    "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name = 'transaction_timeout';";
+/// A dump makes a database read-only before it loads the content, if the original one was.
+const ALLOW_WRITING: &str = r" \\ SET default_transaction_read_only = off;";
+
+/// A dump of one database lacks the memberships of roles, on which a materialized view may rely.
+const TEMPORARILY: &str = "until the restore succeeds";
+const END_TEMPORARY_PRIVILEGES: &str = "RESET SESSION AUTHORIZATION;
+DO $$ DECLARE found name; BEGIN
+    FOR found IN SELECT rolname FROM pg_catalog.pg_roles
+        WHERE pg_catalog.shobj_description(oid, 'pg_authid') = 'a superuser {}'
+    LOOP EXECUTE pg_catalog.format('ALTER ROLE %1$I NOSUPERUSER; COMMENT ON ROLE %1$I IS NULL', found); END LOOP;
+END $$;
+";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Restore,
+    /// The script continues after errors of the dump, and never uses the directories of tablespaces.
+    Rehearsal,
+}
+
+pub(crate) struct PostgresPlan<'o> {
+    pub(crate) outline: &'o DumpOutline,
+    /// The new database that receives everything. It is `None` for a dump of several databases.
+    pub(crate) database: Option<Vec<u8>>,
+}
+
+impl<'o> PostgresPlan<'o> {
+    /// A dump of one database gets the name `wanted`, or else its original name, or else `fallback`.
+    pub(crate) fn new(outline: &'o DumpOutline, wanted: Option<&str>, fallback: &str) -> Self {
+        let with_content = outline.databases.values().filter(|database| database.has_content).count();
+        let is_single = !outline.is_of_server && outline.created_databases.len() <= 1 && with_content <= 1;
+        let original = outline.created_databases.keys().next().map(Vec::as_slice);
+        let name = wanted.map(str::as_bytes).or(original).unwrap_or(fallback.as_bytes());
+        Self { outline, database: is_single.then(|| name.to_vec()) }
+    }
+
+    /// Returns the database that receives the content of the dump's `database`.
+    pub(crate) fn target_of<'a>(&'a self, database: Option<&'a [u8]>) -> &'a [u8] {
+        self.database.as_deref().or(database).unwrap_or(b"postgres")
+    }
+
+    /// Returns the encoding for the databases that the dump does not create.
+    pub(crate) fn encoding(&self) -> &str {
+        self.outline.encoding.as_deref().filter(|encoding| !CLIENT_ENCODINGS.contains(encoding)).unwrap_or("UTF8")
+    }
+
+    /// Returns the roles that the dump uses without creating them.
+    pub(crate) fn missing_roles(&self) -> impl Iterator<Item = &'o [u8]> {
+        let outline = self.outline;
+        without_built_in(&outline.used_roles)
+            .filter(|role| !outline.created_roles.contains(*role) && !outline.declared_roles.contains(*role))
+    }
+
+    pub(crate) fn missing_tablespaces(&self) -> impl Iterator<Item = &'o [u8]> {
+        let outline = self.outline;
+        without_built_in(&outline.used_tablespaces).filter(|name| !outline.created_tablespaces.contains_key(*name))
+    }
+
+    pub(crate) fn script(&self, purpose: Purpose) -> Script {
+        let mut preamble = b"\\set ON_ERROR_STOP on\n\\set AUTOCOMMIT on\n\\out /dev/null\n".to_vec();
+        self.add_guards(&mut preamble);
+        preamble.extend(include_bytes!("postgres.sql"));
+        self.add_roles(&mut preamble);
+        self.add_tablespaces(&mut preamble, purpose);
+        self.add_databases(&mut preamble);
+        if purpose == Purpose::Rehearsal {
+            preamble.extend(b"\\set ON_ERROR_STOP off\n\\out\n");
+        }
+
+        let mut epilogue = b"\n;\n".to_vec();
+        if self.missing_roles().any(|role| self.outline.acting_roles.contains(role)) {
+            epilogue.extend(filled(END_TEMPORARY_PRIVILEGES, &[TEMPORARILY.as_bytes()]));
+        }
+        let adjustments = self.outline.adjustments.iter();
+        let edits = adjustments.filter_map(|(position, adjustment)| Some((position.clone(), self.edit(adjustment)?)));
+        Script { preamble, edits: edits.collect(), epilogue }
+    }
+
+    fn add_guards(&self, sql: &mut Vec<u8>) {
+        if self.database.is_none() || self.outline.changes_server {
+            sql.extend(INITIAL_DATABASES.iter().flat_map(|name| filled(REFUSE_USED_SERVER, &[name])));
+        }
+        let encoding = self.outline.encoding.as_deref().unwrap_or("UTF8");
+        sql.extend(filled("SET client_encoding = {};\n", &[&quoted_text(encoding.as_bytes())]));
+        if let Some(name) = &self.database {
+            sql.extend(filled(REFUSE_USED_NAME, &[&quoted_text(name)]));
+        }
+    }
+
+    fn add_roles(&self, sql: &mut Vec<u8>) {
+        let outline = self.outline;
+        for role in self.missing_roles().chain(without_built_in(&outline.declared_roles)) {
+            let superuser = if outline.declared_roles.contains(role) {
+                "never"
+            } else if outline.privileged_owners.contains(role) {
+                "because only a superuser may own its objects"
+            } else if outline.acting_roles.contains(role) {
+                TEMPORARILY
+            } else {
+                "never"
+            };
+            sql.extend(filled("SELECT pg_temp.provide_role({}, '{}');\n", &[&quoted_text(role), superuser.as_bytes()]));
+        }
+    }
+
+    fn add_tablespaces(&self, sql: &mut Vec<u8>, purpose: Purpose) {
+        for (name, tablespace) in self.outline.created_tablespaces.iter().filter(|_| purpose == Purpose::Restore) {
+            let (owner, location) = (self.owner_clause(tablespace.owner.as_deref()), quoted_text(&tablespace.location));
+            let create = filled("CREATE TABLESPACE {}{} LOCATION {}", &[&quoted_name(name), &owner, &location]);
+            sql.extend(filled(CREATE_TABLESPACE, &[&quoted_text(&create), &location, &quoted_text(name)]));
+        }
+        for name in without_built_in(&self.outline.used_tablespaces) {
+            sql.extend(filled("SELECT pg_temp.check_tablespace({});\n", &[&quoted_text(name)]));
+        }
+    }
+
+    /// The options of each database are kept in a variable of `psql`, because a dump forbids commands such as `\gset`.
+    fn add_databases(&self, sql: &mut Vec<u8>) {
+        let Some(name) = &self.database else {
+            return sql.extend(
+                self.outline.created_databases.iter().flat_map(|(name, database)| self.choose_options(name, database)),
+            );
+        };
+        let unknown = CreatedDatabase::default();
+        let database = self.outline.created_databases.values().next().unwrap_or(&unknown);
+        sql.extend(filled(
+            "{}{}\n{}\n",
+            &[&self.choose_options(name, database), &self.create(name, database), &connect(name)],
+        ));
+    }
+
+    fn choose_options(&self, name: &[u8], database: &CreatedDatabase) -> Vec<u8> {
+        let encoding = quoted_text(database.encoding.as_deref().unwrap_or(self.encoding().as_bytes()));
+        let options = database.locale_options.iter().filter(|(_, value)| value != b"libc");
+        let options: Vec<u8> = options.flat_map(|(key, value)| filled("{} {} ", &[key, &quoted_text(value)])).collect();
+        let locales: Vec<Vec<u8>> = database.locales.iter().map(|locale| quoted_text(locale)).collect();
+        let tablespace = quoted_text(database.tablespace.as_deref().unwrap_or_default());
+        filled(
+            "SELECT pg_temp.database_options({}, {}, ARRAY[{}]::text[], {}) AS {} \\gset\n",
+            &[&encoding, &quoted_text(&options), &locales.join(&b','), &tablespace, &options_variable(name)],
+        )
+    }
+
+    fn create(&self, name: &[u8], database: &CreatedDatabase) -> Vec<u8> {
+        let owner = self.owner_clause(database.owner.as_deref());
+        filled("CREATE DATABASE {}{} :{};", &[&quoted_name(name), &owner, &options_variable(name)])
+    }
+
+    /// A role that the dump itself creates does not exist yet in the preamble.
+    fn owner_clause(&self, owner: Option<&[u8]>) -> Vec<u8> {
+        let existing = owner.filter(|owner| !self.outline.created_roles.contains(*owner));
+        existing.map(|owner| filled(" OWNER {}", &[&quoted_name(owner)])).unwrap_or_default()
+    }
+
+    fn edit(&self, adjustment: &Adjustment) -> Option<Edit> {
+        let is_initial = |name: &[u8]| INITIAL_DATABASES.contains(&name);
+        Some(match (adjustment, &self.database) {
+            (Adjustment::CreatesPublicSchema, _) => Edit::Replace(b"CREATE SCHEMA IF NOT EXISTS public;".to_vec()),
+            (Adjustment::SetsTransactionTimeout, _) => Edit::Replace(NO_TRANSACTION_TIMEOUT.into()),
+            (Adjustment::NeedsTablespace(name), _) => {
+                Edit::Wrap { before: filled(IF_TABLESPACE, &[&quoted_text(name)]), after: ELSE_DEFAULT_TABLESPACE }
+            }
+            (Adjustment::Connects(name), None) | (Adjustment::Connects(_), Some(name)) => Edit::Replace(connect(name)),
+            (Adjustment::ChangesDatabase, name) => Edit::RenameDatabase(quoted_name(name.as_ref()?)),
+            // `pg_dumpall --clean` replaces the initial databases, in order to restore their encodings.
+            (Adjustment::DropsDatabase(name), None) if is_initial(name) && self.outline.is_of_server => return None,
+            (Adjustment::CreatesDatabase(name), None) if !is_initial(name) || self.outline.is_of_server => {
+                Edit::Replace(self.create(name, self.outline.created_databases.get(name)?))
+            }
+            (Adjustment::Needless | Adjustment::DropsDatabase(_) | Adjustment::CreatesDatabase(_), _) => Edit::OMIT,
+        })
+    }
+}
+
+fn options_variable(database: &[u8]) -> Vec<u8> {
+    format!("options_{}", &blake3::hash(database).to_hex()[..16]).into_bytes()
+}
+
+fn connect(database: &[u8]) -> Vec<u8> {
+    let mut escaped = Vec::new();
+    for byte in database {
+        if matches!(byte, b'\'' | b'\\') {
+            escaped.push(b'\\');
+        }
+        escaped.push(*byte);
+    }
+    filled(
+        "\\connect -reuse-previous=on {}{}",
+        &[&quoted_name(&filled("dbname='{}'", &[&escaped])), ALLOW_WRITING.as_bytes()],
+    )
+}
+
+/// Leaves out the names that PostgreSQL reserves for its own roles and tablespaces.
+fn without_built_in(names: &BTreeSet<Vec<u8>>) -> impl Iterator<Item = &[u8]> {
+    names.iter().map(Vec::as_slice).filter(|name| !name.starts_with(b"pg_"))
+}

@@ -1,0 +1,34 @@
+//! Builds SQL from names in any encoding.
+
+/// Replaces each `{}` in `template` with the next of the `values`, which must be quoted already.
+pub(crate) fn filled(template: &str, values: &[&[u8]]) -> Vec<u8> {
+    let values = values.iter().copied().chain([&[][..]]);
+    template.split("{}").zip(values).flat_map(|(text, value)| [text.as_bytes(), value]).flatten().copied().collect()
+}
+
+/// Quotes a name for MySQL.
+pub(crate) fn backquoted(name: &[u8]) -> Vec<u8> {
+    quoted(name, b'`')
+}
+
+/// Quotes a name for SQL.
+pub(crate) fn quoted_name(name: &[u8]) -> Vec<u8> {
+    quoted(name, b'"')
+}
+
+/// Quotes a string for SQL.
+pub(crate) fn quoted_text(text: &[u8]) -> Vec<u8> {
+    quoted(text, b'\'')
+}
+
+fn quoted(text: &[u8], quote: u8) -> Vec<u8> {
+    let mut quoted = vec![quote];
+    for byte in text {
+        if *byte == quote {
+            quoted.push(quote);
+        }
+        quoted.push(*byte);
+    }
+    quoted.push(quote);
+    quoted
+}

@@ -1,0 +1,59 @@
+//! Writes the script that restores a dump on a real server.
+
+use std::io::Write;
+use std::path::Path;
+
+use veritar_archive::{SqlEngine, is_postgres_dump};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, SecretProvider};
+use veritar_history::document::DatabaseKind;
+use veritar_probe::means_no_data;
+use veritar_verify::ReadOptions;
+
+use crate::postgres::{self, Dump};
+use crate::source::Source;
+use crate::{Failure, RehearsalContext, RehearsalOptions, VerifiedArchive, mysql};
+
+/// The name of the new database if neither the user nor the dump states one.
+pub(crate) const DEFAULT_DATABASE: &str = "restored";
+
+/// Writes the script for a dump of PostgreSQL, MySQL or MariaDB. `database` is the name of the new database.
+///
+/// # Errors
+/// The dump is damaged or of another kind, and nothing was written. Or reading or writing failed.
+pub fn write_restore_script(
+    dump: VerifiedArchive<'_>,
+    database: Option<&str>,
+    read: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    out: &mut (dyn Write + Send),
+) -> Result<(), Failure> {
+    // An empty database is a poor backup, but it can be restored.
+    let is_damage = |finding: &&Finding| finding.severity == Severity::Error && !means_no_data(finding.code);
+    if let Some(finding) = dump.outcome.findings.iter().find(is_damage) {
+        return Err(Failure::Finding(finding.code, format!("{}; `veritar verify` has the details", finding.message)));
+    }
+
+    let options = RehearsalOptions { read: read.clone(), ..RehearsalOptions::default() };
+    let context = &mut RehearsalContext { options: &options, secrets };
+    let (source, path) = (Source::Archive(dump), Path::new(&dump.outcome.source));
+    let has_several_files =
+        dump.outcome.facts.other_databases.iter().any(|found| found.kind == DatabaseKind::PostgresDirectory);
+    let head = if has_several_files { Vec::new() } else { source.head(context)? };
+    let written = match SqlEngine::of_sql(&head) {
+        _ if has_several_files && path.is_dir() => {
+            postgres::write_script(&Dump::Directory(path), database, context, out)
+        }
+        _ if is_postgres_dump(&head) => postgres::write_script(&Dump::Custom(&source), database, context, out),
+        Some(SqlEngine::Postgres) => postgres::write_script(&Dump::Plain(&source), database, context, out),
+        Some(SqlEngine::Mysql) => mysql::write_script(&source, &head, database, context, out),
+        Some(SqlEngine::Sqlite) | None => {
+            let message =
+                "this is not a single dump of PostgreSQL or MySQL; `veritar audit` prints the steps that restore it";
+            return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
+        }
+    };
+    written?.map_err(|error| {
+        Failure::InputOutput(format!("the restore is incomplete, because its script could not be written: {error}"))
+    })
+}

@@ -1,0 +1,48 @@
+//! Shell functions that start database servers and run restore steps.
+
+use super::report_missing_program;
+
+/// Defines `follow PATH...`, which runs the commands in the report of an audit as a user would paste them.
+pub const FOLLOW: &str = r#"
+    follow() { veritar audit "$@" > report; sed -n 's/^        //p' report > steps; test -s steps; bash -e steps; }
+    refused() { rm -rf restored-*; if follow "$@"; then echo "$1 was restored" >&2; exit 1; fi; }
+"#;
+
+/// Defines `server NAME`, which starts a new PostgreSQL server and directs the clients to it.
+pub const POSTGRES: &str = r#"
+    PATH=$(ls -d /usr/lib/postgresql/*/bin | tail -1):$PATH
+    as_owner() { if test "$(id -u)" = 0; then setpriv --reuid nobody --regid nogroup --clear-groups "$@"; else "$@"; fi; }
+    chmod 755 .; mkdir -m 777 pg
+    trap 'for data in "$PWD"/pg/*/; do as_owner pg_ctl stop -s -m immediate -D "$data"; done' EXIT
+    as_owner initdb -N -A trust -U postgres -E UTF8 --locale C.UTF-8 -D pg/.empty > log
+    server() {
+        export PGHOST=$PWD/pg/$1 PGUSER=postgres
+        as_owner cp -a pg/.empty "$PGHOST"
+        as_owner pg_ctl start -s -D "$PGHOST" -l "$PGHOST/log" -o "-F -h '' -k $PGHOST"
+    }
+    server old
+    psql -q -v ON_ERROR_STOP=1 -c 'create role clerk' -c 'create role "Read Only"' -c 'create database shop'
+    psql -q -v ON_ERROR_STOP=1 shop -c 'create table goods (name text primary key); alter table goods owner to clerk' \
+        -c "insert into goods values ('DROP TABLE goods;'), ('tea')" -c 'grant select on goods to "Read Only", public'
+    goods() { psql -At "$1" -c "select count(*), (select tableowner from pg_tables where tablename = 'goods') from goods"; }
+"#;
+
+pub fn has_postgres(test: &str) -> bool {
+    let is_installed = std::path::Path::new("/usr/lib/postgresql").is_dir();
+    if !is_installed {
+        report_missing_program(test, "initdb");
+    }
+    is_installed
+}
+
+/// Starts a MariaDB server with two rows in the database `shop`, and directs the clients to it.
+pub const MARIADB: &str = r#"
+    PATH=$PATH:/usr/sbin
+    mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
+    mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
+    trap "kill $!; wait" EXIT
+    printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf
+    until mariadb-admin ping > log 2>&1; do kill -0 $!; sleep 0.1; done
+    goods() { mariadb -N -e "select count(*) from $1.goods"; }
+    mariadb -e 'create database shop; create table shop.goods (x int); insert into shop.goods values (1), (2)'
+"#;
