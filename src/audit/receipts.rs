@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
 use veritar_history::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
-use veritar_history::{BackupFile, BackupTime, DatedBackup, Grouping, name_before_rejection};
+use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 
@@ -99,6 +99,8 @@ pub struct SeriesMember<'a> {
     pub is_damaged: bool,
     /// When the backup was made.
     pub time: Option<BackupTime>,
+    /// The name of its series.
+    pub series: String,
 }
 
 /// Groups archives into series without reading them, and sorts each series oldest first. `newest_member` returns that
@@ -122,15 +124,19 @@ pub fn in_series<'a>(
         });
     }
 
-    let member = |backup: DatedBackup| {
+    let member = |backup: DatedBackup, series: &str| {
         let archive = archives.get(backup.index)?;
         let expected = files.get(backup.index)?.receipt.map(|receipt| receipt.bytes);
         let is_damaged =
             archive.bytes().is_some_and(|bytes| bytes == 0 || expected.is_some_and(|expected| expected != bytes));
-        Some(SeriesMember { archive, is_damaged, time: backup.time })
+        Some(SeriesMember { archive, is_damaged, time: backup.time, series: series.to_owned() })
     };
     let series = grouping.series(&files, Timestamp::now());
-    series.into_iter().map(|series| series.backups.into_iter().filter_map(member).collect()).collect()
+    let members = |series: BackupSeries| {
+        let name = if series.is_declared { series.key } else { series.key.replace('#', "*") };
+        series.backups.into_iter().filter_map(|backup| member(backup, &name)).collect()
+    };
+    series.into_iter().map(members).collect()
 }
 
 /// Returns the names of the deleted archives whose series the user has ended. Their receipts are gone, so they are

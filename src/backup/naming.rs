@@ -30,7 +30,18 @@ pub(crate) fn named_archive_name(name: &str, start: &jiff::ZonedDateTime) -> Str
 /// with the start time of the run.
 pub(crate) fn later_name(name: &str, start: &jiff::ZonedDateTime, seconds: i64) -> Option<String> {
     let later = start.checked_add(jiff::SignedDuration::from_secs(seconds)).ok()?;
-    Some(format!("{}{}", name.strip_suffix(&time_suffix(start))?, time_suffix(&later)))
+    [time_suffix, date_suffix]
+        .iter()
+        .find_map(|suffix| Some(format!("{}{}", name.strip_suffix(&suffix(start))?, suffix(&later))))
+}
+
+/// Like [`named_archive_name`], but with a time that people can read: `shop-HOST-2021-09-13T161150Z`.
+pub(crate) fn dated_archive_name(name: &str, start: &jiff::ZonedDateTime) -> String {
+    format!("{}-{}-{}", readable(name), sanitize(&hostname()), date_suffix(start))
+}
+
+fn date_suffix(time: &jiff::ZonedDateTime) -> String {
+    time.timestamp().strftime("%FT%H%M%SZ").to_string()
 }
 
 fn time_suffix(time: &jiff::ZonedDateTime) -> String {
@@ -39,10 +50,13 @@ fn time_suffix(time: &jiff::ZonedDateTime) -> String {
 
 /// Returns whether a file name contains a time as [`archive_name`] writes it, such as `-1631549510+0200`.
 pub(crate) fn has_time_suffix(name: &str) -> bool {
-    // In this pattern, `9` matches any digit, and `+` matches either sign.
-    const SHAPE: &[u8] = b"-9999999999+9999";
-    name.as_bytes().windows(SHAPE.len()).any(|window| {
-        window.iter().zip(SHAPE).all(|(byte, shape)| match shape {
+    has_shape(name, b"-9999999999+9999") || has_shape(name, b"-9999-99-99T999999Z")
+}
+
+/// In a shape, `9` matches any digit, and `+` matches either sign.
+fn has_shape(name: &str, shape: &[u8]) -> bool {
+    name.as_bytes().windows(shape.len()).any(|window| {
+        window.iter().zip(shape).all(|(byte, shape)| match shape {
             b'9' => byte.is_ascii_digit(),
             b'+' => matches!(byte, b'+' | b'-'),
             _ => byte == shape,

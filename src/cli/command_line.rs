@@ -7,7 +7,7 @@ use super::args::audit::Audit;
 use super::args::inputs::Inputs;
 use super::commands::{
     backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair, restore,
-    restore_script, rules, schema, series, status, unlock_swarm, verify,
+    restore_script, rules, schema, series, show, status, unlock_swarm, verify,
 };
 
 const EXAMPLES: &str = "\
@@ -129,6 +129,11 @@ pub(super) enum Command {
     /// veritar verifies the dump, and prints the script that `veritar rehearse` runs. The script creates the database
     /// and the missing roles, and stops if it would replace existing data. Pipe it into psql, mariadb or mysql.
     RestoreScript(Box<restore_script::RestoreScriptArgs>),
+    /// Say what an archive is, and what takes the space
+    ///
+    /// veritar verifies the archive, and shows its product, dates, largest directories, databases and private keys. It
+    /// never shows the value of a secret. For a directory, it prints one line for each archive.
+    Show(Box<show::ShowArgs>),
     /// Restore a cluster on this machine, step by step
     ///
     /// veritar runs the steps that `veritar audit` prints. It asks for confirmation before each step that changes
@@ -184,6 +189,7 @@ impl Command {
                 _ => Inputs::default(),
             },
             Self::RestoreScript(args) => Inputs::new(std::slice::from_ref(&args.dump), &args.reading),
+            Self::Show(args) => Inputs::new(&args.archives, &args.reading),
             Self::Rehearse(args) => Inputs::new(&args.archives, &args.reading),
             _ => Inputs::default(),
         }

@@ -33,7 +33,7 @@ use args::typing_errors;
 use command_line::{Args, Command};
 use commands::{
     audit, backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair,
-    restore, restore_script, rules, schema, series, status, unlock_swarm, verify,
+    restore, restore_script, rules, schema, series, show, status, unlock_swarm, verify,
 };
 use terminal::exit::{CliError, Exit};
 use terminal::{core_dumps, output};
@@ -50,7 +50,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             if error.use_stderr() {
                 backup::notify_of_invalid_command_line(&arguments, &error);
             }
-            let error = typing_errors::with_suggestion(error);
+            let error = typing_errors::with_suggestion(error, &arguments);
             // Help and version go to standard output and are not errors.
             let code = if error.use_stderr() { Exit::Usage } else { Exit::Pass };
             let _ = error.print();
@@ -100,12 +100,13 @@ fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
         Command::Verify(args) => verify::run(&args, typed),
         Command::Audit(args) => audit::run(&args),
         Command::Job(args) => job::run(&args),
+        Command::Show(args) => show::run(&args),
         Command::List(args) => list::run(&args),
         Command::Cat(args) => cat::run(&args),
-        Command::Extract(args) => extract::run(&args),
+        Command::Extract(args) => extract::run(&args, typed),
         Command::Repair(args) => repair::run(&args),
         Command::Diff(args) => diff::run(&args),
-        Command::Find(args) => find::run(&args),
+        Command::Find(mut args) => find::run(&mut args),
         Command::Rules(args) => rules::run(&args),
         Command::Backup(args) => backup::run(*args, config),
         Command::Status(args) => status::run(&args),

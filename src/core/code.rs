@@ -268,7 +268,7 @@ codes! {
     GZIP_TRUNCATED = "gzip/truncated", Error, Fail,
         "gzip stream is truncated",
         "The end of the data is missing. The disk was full, a transfer was interrupted, or the program that wrote the file was killed.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
     GZIP_CORRUPT = "gzip/corrupt", Error, Fail,
         "gzip data is corrupt",
         "Bytes changed after the archive was written. The data after the damage cannot be decompressed in the normal way. If all copies have the same damage, the storage may be faulty.",
@@ -302,7 +302,7 @@ codes! {
     COMPRESSED_TRUNCATED = "compressed/truncated", Error, Fail,
         "compressed data is truncated",
         "The end of the data is missing. The disk was full, a transfer was interrupted, or the program that wrote the file was killed.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
     COMPRESSED_CORRUPT = "compressed/corrupt", Error, Fail,
         "compressed data is corrupt",
         "Bytes changed after the archive was written. The data after the damage cannot be decompressed in the normal way. If all copies have the same damage, the storage may be faulty.",
@@ -360,7 +360,7 @@ codes! {
     OPENPGP_TRUNCATED = "openpgp/truncated", Error, Fail,
         "OpenPGP message is truncated",
         "The end of the file is missing. OpenPGP stores its integrity check at the end, so veritar cannot confirm that the decrypted data is correct.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
     OPENPGP_INTEGRITY = "openpgp/integrity", Error, Fail,
         "OpenPGP integrity check failed",
         "The file was damaged, or someone with write access to the storage tampered with it. The decrypted data may still look like a tar archive, but none of it can be trusted.",
@@ -481,7 +481,7 @@ codes! {
     TAR_TRUNCATED = "tar/truncated", Error, Fail,
         "archive is truncated inside a member",
         "This member is incomplete, and all members after it are missing.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
     TAR_NEXT_VOLUME = "tar/next-volume", Error, Inconclusive,
         "archive continues in another volume",
         "`tar --multi-volume` wrote several files, and a restore needs all of them. The other volumes were not checked.",
@@ -819,7 +819,7 @@ codes! {
     RULES_NONE = "rules/none-fit", Error, Inconclusive,
         "no rules match this archive",
         "Without rules that say what the archive must contain, veritar cannot tell whether files are missing.",
-        "To accept intact archives that no rules match, use `--allow-unknown`. An archive of `veritar backup command` only needs its receipt next to it. To check for missing files, write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
+        "To accept intact archives that no rules match, use `--allow-unknown`. An archive of `veritar backup command` only needs its receipt next to it. To check for missing files, use `veritar verify --require PATTERN`, or write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
     CONTENT_NO_BACKUP = "content/no-backup", Error, Fail,
         "member is named like a backup but does not contain one",
         "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",

@@ -82,6 +82,15 @@ pub struct Timestamp {
     pub nanoseconds: u32,
 }
 
+/// The times that only some archives record for a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct OtherTimes {
+    /// When the file was last read.
+    pub atime: Option<Timestamp>,
+    /// When the content or the metadata of the file last changed.
+    pub ctime: Option<Timestamp>,
+}
+
 /// An extended attribute or an access control list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attribute {

@@ -50,7 +50,7 @@ mod text;
 pub use budget::{Budget, DecoderMeter};
 pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use condition::Condition;
-pub use entry::{Attribute, Entry, EntryKind, Timestamp, UNKNOWN_SIZE, known_size, normalized};
+pub use entry::{Attribute, Entry, EntryKind, OtherTimes, Timestamp, UNKNOWN_SIZE, known_size, normalized};
 pub use finding::{CappedFindings, Finding, MAX_FAULTS_PER_CODE, sort_by_location};
 pub use hash_index::{HashIndex, KeyHash};
 pub use header_fields::{HeaderFields, Region, ToHeaderFields};

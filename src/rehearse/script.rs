@@ -27,11 +27,16 @@ pub fn write_restore_script(
     read: &ReadOptions,
     secrets: &mut dyn SecretProvider,
     out: &mut (dyn Write + Send),
+    warn: &dyn Fn(&str),
 ) -> Result<(), Failure> {
     // An empty database is a poor backup, but it can be restored.
     let is_damage = |finding: &&Finding| finding.severity == Severity::Error && !means_no_data(finding.code);
     if let Some(finding) = dump.outcome.findings.iter().find(is_damage) {
         return Err(Failure::Finding(finding.code, format!("{}; `veritar verify` has the details", finding.message)));
+    }
+
+    for finding in dump.outcome.findings.iter().filter(|finding| finding.code.id == code::MANGLED_NEWLINES.id) {
+        warn(&format!("{}; `veritar repair` undoes the conversion", finding.message));
     }
 
     let options = RehearsalOptions { read: read.clone(), ..RehearsalOptions::default() };
@@ -46,7 +51,7 @@ pub fn write_restore_script(
         }
         _ if is_postgres_dump(&head) => postgres::write_script(&Dump::Custom(&source), database, context, out),
         Some(SqlEngine::Postgres) => postgres::write_script(&Dump::Plain(&source), database, context, out),
-        Some(SqlEngine::Mysql) => mysql::write_script(&source, &head, database, context, out),
+        Some(SqlEngine::Mysql) => mysql::write_script(&source, &head, database, context, out, warn),
         Some(SqlEngine::Sqlite) | None => {
             let message =
                 "this is not a single dump of PostgreSQL or MySQL; `veritar audit` prints the steps that restore it";

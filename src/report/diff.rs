@@ -110,13 +110,14 @@ pub fn write_diff(out: &mut dyn TextWriter, sides: &ComparedSides<'_>) -> io::Re
 
 /// Writes the counts of the summary line, such as `2 added, 1 changed, 40 unchanged`.
 fn write_member_counts(out: &mut dyn Write, counts: &DifferenceCounts, result: DiffResult) -> io::Result<()> {
-    let DifferenceCounts { added, removed, moved, changed, same, undecided } = *counts;
+    let DifferenceCounts { added, removed, moved, changed, same, undecided, only_listed } = *counts;
     let labelled_counts = [
         (added, "added"),
         (removed, "removed"),
         (moved, "moved"),
         (changed, "changed"),
-        (undecided, "without a digest to compare (list with --hash sha256)"),
+        (undecided.saturating_sub(only_listed), "without a digest to compare (list with --hash sha256)"),
+        (only_listed, "listed as unchanged by the incremental archive"),
     ];
     for (count, label) in labelled_counts {
         if count > 0 {

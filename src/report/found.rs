@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use veritar_core::{EntryKind, counted, hex};
-use veritar_verify::ComparedMember;
+use veritar_verify::{ComparedMember, MatchingLine, Property};
 
 use crate::json;
 use crate::listing::{DecodedNames, StreamedArray, format_minute};
@@ -26,10 +26,12 @@ pub struct FoundMember {
     pub archive: String,
     /// The member.
     pub member: ComparedMember<'static>,
+    /// The first line that matches, in a search by content.
+    pub line: Option<MatchingLine>,
     /// The names of the member, decoded from the requested character set.
     pub decoded: Option<Box<DecodedNames>>,
-    /// Whether the member comes from a listing that lacks its SHA-256, so that its content cannot be compared.
-    pub is_listed_without_digest: bool,
+    /// Whether the member was not hashed, so that its content cannot be compared.
+    pub lacks_digest: bool,
     /// The next intact archive of the same series, if that archive no longer has the member.
     pub removed_in: Option<String>,
 }
@@ -68,7 +70,7 @@ impl MemberChange {
         if old.kind != new.kind || old.size != new.size || old.target != new.target {
             return Self::Changed;
         }
-        if previous.is_listed_without_digest || now.is_listed_without_digest {
+        if previous.lacks_digest || now.lacks_digest {
             return Self::Unknown;
         }
         // An empty file has a digest in an archive, but may have none in a listing.
@@ -77,13 +79,43 @@ impl MemberChange {
     }
 }
 
+/// A mode or an owner that differs from that in the previous archive.
+#[derive(serde::Serialize)]
+pub(crate) struct MetadataChange {
+    property: &'static str,
+    old: String,
+    new: String,
+}
+
+fn metadata_changes(old: &ComparedMember<'_>, new: &ComparedMember<'_>) -> Vec<MetadataChange> {
+    let value = |property, member: &ComparedMember<'_>| {
+        let owner = &member.owner;
+        match property {
+            Property::Mode => Some(format!("{:04o}", member.mode)),
+            Property::Owner if owner.uname.is_empty() => Some(format!("{}:{}", owner.uid, owner.gid)),
+            Property::Owner => Some(format!(
+                "{}:{} ({}:{})",
+                listed_name(&owner.uname),
+                listed_name(&owner.gname),
+                owner.uid,
+                owner.gid
+            )),
+            _ => None,
+        }
+    };
+    let change = |property: Property| {
+        Some(MetadataChange { property: property.as_str(), old: value(property, old)?, new: value(property, new)? })
+    };
+    old.differences(new, &[]).into_iter().filter_map(change).collect()
+}
+
 /// Pairs each member with its change from the previous one. `found` must be sorted by path, then by archive age.
-fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberChange)> {
+fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberChange, Vec<MetadataChange>)> {
     let mut previous = None;
     found.iter().map(move |current| {
         let change = MemberChange::between(previous, current);
-        previous = Some(current);
-        (current, change)
+        let before = previous.replace(current).filter(|_| change != MemberChange::First);
+        (current, change, before.map(|before| metadata_changes(&before.member, &current.member)).unwrap_or_default())
     })
 }
 
@@ -97,11 +129,17 @@ pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: us
     if out.width().is_some() && !found.is_empty() {
         layout.write_headings(out)?;
     }
-    for (version, change) in changes(found) {
+    for (version, change, metadata) in changes(found) {
         if change == MemberChange::First {
             write_path(out, version)?;
         }
         write_version(out, &layout, version, change)?;
+        for MetadataChange { property, old, new } in metadata {
+            writeln!(out, "           {property} {old} -> {new}")?;
+        }
+        if let Some(line) = version.line.as_ref().filter(|_| change != MemberChange::Same) {
+            writeln!(out, "           line {}: {}", line.number, listed_name(&line.excerpt))?;
+        }
         if let Some(archive) = &version.removed_in {
             layout.write_row(out, "removed", ["", "", ""], archive)?;
         }
@@ -216,8 +254,8 @@ fn link_target(found: &FoundMember) -> String {
 /// # Errors
 /// The output could not be written.
 pub fn write_found_lines(out: &mut dyn Write, found: &[FoundMember]) -> io::Result<()> {
-    for (found, change) in changes(found) {
-        json::write_found_line(out, found, change.as_str())?;
+    for (found, change, metadata) in changes(found) {
+        json::write_found_line(out, found, change.as_str(), &metadata)?;
         out.write_all(b"\n")?;
     }
     Ok(())
@@ -233,12 +271,18 @@ pub fn write_found_document(
     found: &[FoundMember],
     archives: usize,
     unread: usize,
+    not_searched: &[String],
 ) -> io::Result<()> {
     StreamedArray::begin_document(out, "members")?;
     let members = StreamedArray::default();
-    for (found, change) in changes(found) {
+    for (found, change, metadata) in changes(found) {
         members.begin_element(out)?;
-        json::write_found_line(out, found, change.as_str())?;
+        json::write_found_line(out, found, change.as_str(), &metadata)?;
     }
-    writeln!(out, "\n],\"archives\":{archives},\"unread\":{unread}}}")
+    write!(out, "\n],\"archives\":{archives},\"unread\":{unread}")?;
+    if !not_searched.is_empty() {
+        out.write_all(b",\"not_searched\":")?;
+        json::write_json(out, &not_searched)?;
+    }
+    writeln!(out, "}}")
 }

@@ -48,6 +48,7 @@ mod junit;
 mod layers;
 mod lines;
 mod listing;
+mod overview;
 mod pipeline;
 mod prometheus;
 mod prose;
@@ -79,6 +80,7 @@ pub use listing::{
     ArchiveFile, DecodedNames, FilePosition, ListedMemberResult, ListingColumns, ListingExtras, ListingFormat,
     ListingLine, ListingWriter, OffsetPrecision, StreamedArray, is_json_listing,
 };
+pub use overview::{ShownArchive, write_overview, write_overview_document, write_shelf};
 pub use pipeline::{ReportedArchives, VerificationRun};
 pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};
 pub use prose::{TextOutput, TextWriter};

@@ -98,7 +98,7 @@ pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Re
         let warnings = summary.warnings.iter().map(|(title, archives)| format!("{title} ({archives})"));
         out.prose("warnings: ", &warnings.collect::<Vec<_>>().join(", "))?;
     }
-    writeln!(out, "{}", text::summary_line(summary))
+    out.headline(&format!("{} ", text::styled_verdict(summary.overall())), &text::count_archives(summary))
 }
 
 /// On a terminal, tells the user how to accept intact archives that no rules match, if there were any. `command` is the
@@ -110,7 +110,7 @@ pub fn write_step_for_unknown(out: &mut dyn TextWriter, summary: &Summary, comma
     if summary.unknown == 0 || out.width().is_none() {
         return Ok(());
     }
-    out.prose("", "Write rules with `veritar rules init`, or accept archives without rules:")?;
+    out.prose("", "Name the files that it needs with `--require PATTERN`, or accept it as it is:")?;
     writeln!(out, "  {command}")
 }
 

@@ -20,6 +20,8 @@ pub struct Summary {
     pub unverified: usize,
     /// The number of intact archives that are inconclusive because no rules match them.
     pub unknown: usize,
+    /// The number of verdicts that are about a directory without archives.
+    pub empty_directories: usize,
     /// Maps the title of each kind of warning to the number of archives that have it.
     pub warnings: BTreeMap<&'static str, usize>,
 }
@@ -52,6 +54,7 @@ impl Summary {
 
     /// Counts the warnings about an archive, and whether it only lacks rules.
     pub fn add_findings(&mut self, report: &ArchiveReport) {
+        self.empty_directories += usize::from(matches!(report, ArchiveReport::EmptyDirectory { .. }));
         let ArchiveReport::Outcome(outcome) = report else { return };
         if report.verdict() == Overall::Inconclusive && lacks_only_rules(outcome) {
             self.unknown += 1;

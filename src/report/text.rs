@@ -17,6 +17,7 @@ use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Outcome, Verdict, Verification};
 
 use crate::archive_report::ArchiveReport;
+use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
 use crate::summary::Summary;
 use crate::terminal::{is_short, write_short_report};
@@ -75,7 +76,7 @@ pub(crate) fn count_archives(summary: &Summary) -> String {
     let counts = if counts.is_empty() { "none verified".to_owned() } else { counts.join(", ") };
 
     let (verified, unverified) = (summary.archives(), summary.unverified);
-    let total = counted(verified + unverified, "archive");
+    let total = counted((verified + unverified).saturating_sub(summary.empty_directories), "archive");
     if unverified == 0 {
         return format!("{total}: {counts}");
     }
@@ -109,6 +110,9 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     write_facts(out, outcome)?;
     write_secrets(out, outcome, verbose)?;
     write_all_findings(out, outcome, verbose)?;
+    if out.width().is_some() && lacks_only_rules(outcome) {
+        return Ok(());
+    }
     write_coverage(out, outcome, verbose)?;
     out.headline(&subject, &verdict_reason(outcome))
 }
@@ -116,6 +120,10 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 /// Writes the findings from the most severe down, and groups those that have the same explanation.
 fn write_all_findings(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
     let mut findings: Vec<&Finding> = outcome.findings.iter().collect();
+    // On a terminal, the first line and the advice at the end already say this.
+    if out.width().is_some() && lacks_only_rules(outcome) {
+        findings.retain(|finding| *finding.code != code::RULES_NONE);
+    }
     // Definite errors come before inconclusive ones. For example, a passphrase would not help with a truncated archive.
     let is_undecided =
         |finding: &Finding| finding.severity == Severity::Error && finding.code.on_error == OnError::Inconclusive;
@@ -165,13 +173,17 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
         let content = checked_content(outcome).map(|checked| format!("; {checked}")).unwrap_or_default();
         return format!(
             "archive is intact{warnings}{content}; no rules match it, so veritar cannot tell whether files are missing \
-             (--allow-unknown does not require completeness)"
+             (use --require PATTERN or --allow-unknown)"
         );
     }
 
     let mut counts = Vec::new();
     if error_count > 0 {
-        counts.push(counted(error_count, "error"));
+        let errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
+        let symptoms =
+            first_damage(outcome).map_or(0, |cause| errors.filter(|error| follows_from(error, cause, outcome)).count());
+        let cause = if symptoms > 0 && symptoms + 1 == error_count { " with one cause" } else { "" };
+        counts.push(counted(error_count, "error") + cause);
     }
     if warning_count > 0 {
         counts.push(counted(warning_count, "warning"));
@@ -218,7 +230,7 @@ pub(crate) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
 }
 
 /// The most severe finding, or what was checked if the archive passes.
-pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
+pub(crate) fn verdict_reason(outcome: &Verification) -> String {
     if let Some(finding) = deciding_finding(outcome) {
         return format!("{}: {}", finding.code.id, escaped_message(&finding.message));
     }
@@ -226,6 +238,9 @@ pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     let rules = match rule_sets.as_slice() {
         [] | [ARCHIVE_ONLY] if let Some(doubt) = doubt(outcome) => format!("archive {doubt}, completeness not checked"),
         [] if relies_on_receipt(outcome) => "archive intact as published, completeness not checked".to_owned(),
+        [] | [ARCHIVE_ONLY] if outcome.contents.required_paths > 0 => {
+            format!("archive intact, with {}", counted(outcome.contents.required_paths, "required path"))
+        }
         [] => "no rule set applied".to_owned(),
         [ARCHIVE_ONLY] => match checked_content(outcome) {
             Some(checked) => format!("archive intact; {checked}"),

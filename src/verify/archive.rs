@@ -21,6 +21,7 @@ use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
 use crate::search::Exclusions;
 use crate::split::SplitArchive;
+use crate::survey::SurveyRequest;
 
 /// An archive to read, together with its name in reports.
 pub struct Archive {
@@ -45,6 +46,7 @@ pub struct Archive {
     pub(crate) has_write_ahead_log: bool,
     /// When the backup that is writing this archive started, in seconds since 1970.
     pub(crate) backup_time: Option<i64>,
+    pub(crate) survey: SurveyRequest,
 }
 
 enum Input {
@@ -108,6 +110,7 @@ impl Archive {
             manifest: None,
             has_write_ahead_log: false,
             backup_time: None,
+            survey: SurveyRequest::default(),
         }
     }
 
@@ -190,6 +193,13 @@ impl Archive {
     #[must_use]
     pub fn from_source(name: &str, source: Box<dyn Source>) -> Self {
         Self::new(name.to_owned(), None, Input::Source(source))
+    }
+
+    /// Asks the verification to collect more.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn surveyed(self, survey: SurveyRequest) -> Self {
+        Self { survey, ..self }
     }
 
     /// Reads the directory `name`, which `reader` provides as a tar. Reports describe only the files, and not the tar.

@@ -93,6 +93,10 @@ impl ReadArchive {
         };
         let mut relaxed_checks = RelaxedChecks::new(options);
         let mut ungraded = self.take_findings(&verified, &mut evaluation, options);
+        let (required_paths, missing) =
+            verified.survey.as_ref().map(|survey| survey.check_required()).unwrap_or_default();
+        let has_errors = ungraded.iter().any(|finding| finding.severity == Severity::Error);
+        ungraded.extend(missing.into_iter().filter(|_| facts.is_complete || !has_errors));
         if let Some(split) = &self.split {
             split.explain(&mut ungraded);
         }
@@ -128,6 +132,8 @@ impl ReadArchive {
         let (databases, other_databases) =
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
         let contents = Contents {
+            required_paths,
+            overview: verified.survey.and_then(|survey| survey.into_overview()),
             counts: format.map(|_| verified.counts),
             databases,
             parts: parts.map(|part| part.name().to_owned()).collect(),

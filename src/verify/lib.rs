@@ -60,6 +60,7 @@ mod compare;
 mod conclusion;
 mod content;
 mod digest;
+mod deep_search;
 mod directory;
 mod directory_diff;
 pub mod document;
@@ -92,6 +93,8 @@ mod severity_overrides;
 mod sidecars;
 mod similar_paths;
 mod split;
+mod survey;
+mod unchanged;
 mod verification;
 mod verifier;
 mod zip_copy;
@@ -107,6 +110,7 @@ pub use compare::{
     is_other_listing, read_jsonl,
 };
 pub use content::ContentCounts;
+pub use deep_search::{DeepResults, DeepSearch, Hit, MatchingLine, Query, WantedDigest};
 pub use digest::{
     ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
     HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
@@ -141,9 +145,12 @@ pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use similar_paths::SimilarPaths;
+pub use split::are_separate_archives;
 pub use split::{
     detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
 };
+pub use survey::{ClusterObjects, Overview, SizedPath, SurveyRequest};
+pub use unchanged::WithUnchanged;
 pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests, verify_with_facts};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the

@@ -36,6 +36,10 @@ pub struct Contents {
     pub databases: Vec<Database>,
     /// The file names of the parts, if the archive was written by `split` and its format was recognised.
     pub parts: Vec<String>,
+    /// The number of patterns that had to match a file.
+    pub required_paths: usize,
+    /// The overview, if it was requested.
+    pub overview: Option<Box<crate::survey::Overview>>,
 }
 
 impl Deref for Verification {

@@ -29,6 +29,7 @@ use crate::relaxed::RelaxedChecks;
 use crate::result::Verification;
 use crate::severity_overrides::SeverityOverrides;
 use crate::sidecars::add_members;
+use crate::survey::Survey;
 use crate::verifier::{Verified, Verifier};
 
 /// The options for verifying an archive. By default, the built-in rule sets are used to recognise the product.
@@ -168,7 +169,7 @@ fn read_directory(
 ) -> Result<ReadArchive, Error> {
     let mut read = directory.read(&archive.lists, &archive.exclusions, |packed, needs_digests| {
         let member_digests = if needs_digests { MemberDigests::Keep } else { member_digests };
-        read_without_sidecars(packed, options, secrets, member_digests)
+        read_without_sidecars(packed.surveyed(archive.survey.clone()), options, secrets, member_digests)
     })?;
 
     if !archive.records.is_empty() {
@@ -192,19 +193,22 @@ fn read_without_sidecars(
     let manifest = archive.manifest.take();
     let has_write_ahead_log = archive.has_write_ahead_log;
     let backup_time = archive.backup_time;
+    let survey = Survey::of(std::mem::take(&mut archive.survey));
 
     let reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
-    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), member_digests)?;
+    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, member_digests)?;
 
     if let Some(now) = options.read.now {
         read.read_outcome.records.discard_future_times(now);
     }
-    if let Some(evaluator) = read.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
+    if let Some(Verified { evaluator: Some(evaluator), survey, .. }) = &mut read.verified {
         if let Some(time) = backup_time.or(read.read_outcome.records.backup_time()) {
             evaluator.set_backup_time(time);
         }
         if evaluator.needs_unlock_key() {
-            evaluator.set_unlock_keys(secrets.unlock_keys().map_err(Error::Secret)?);
+            let keys = secrets.unlock_keys().map_err(Error::Secret)?;
+            survey.iter_mut().for_each(|survey| survey.set_unlock_keys(&keys));
+            evaluator.set_unlock_keys(keys);
         }
     }
     let manifest = manifest.and_then(BackupManifest::into_name);
@@ -221,9 +225,11 @@ pub(crate) fn read_opened(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     manifest: Option<&BackupManifest>,
+    survey: Option<Box<Survey>>,
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let mut verifier = new_verifier(&reader, options, secrets);
+    verifier.survey = survey;
     if member_digests == MemberDigests::Keep {
         verifier.list_members();
     }
@@ -290,8 +296,9 @@ pub fn verify_inside(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Verification>, Error> {
+    let survey = archive.survey.clone();
     read_inside(archive, inside, options, secrets, |innermost, secrets| {
-        read_with_sidecars(innermost, options, secrets, MemberDigests::Discard)
+        read_with_sidecars(innermost.surveyed(survey), options, secrets, MemberDigests::Discard)
     })
 }
 

@@ -66,6 +66,13 @@ pub fn estimate_size(root: &Path, options: &PackOptions<'_>) -> io::Result<u64> 
         };
         for entry in entries {
             let entry = entry.map_err(with_path(&directory))?;
+            let member = || {
+                [&options.prefix, entry.path().strip_prefix(root).unwrap_or(root).as_os_str().as_encoded_bytes()]
+                    .join(&b'/')
+            };
+            if options.exclude_paths.is_some_and(|excluded| excluded.selects(&member())) {
+                continue;
+            }
             let metadata = match entry.metadata() {
                 Ok(metadata) => metadata,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,

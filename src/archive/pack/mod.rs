@@ -21,6 +21,7 @@ mod disk;
 mod estimate;
 mod owners;
 mod output;
+mod root_file;
 mod settled;
 mod sparse;
 mod tar_writer;
@@ -146,6 +147,10 @@ pub fn pack_all(
     for (root, prefix) in roots {
         let root_error = |error| PackError::Root { path: root.clone(), error };
         packer.path = root_path(prefix)?;
+        if !prefix.is_empty() && root.is_file() {
+            packer.pack_root_file(root)?;
+            continue;
+        }
         let directory = rustix::fs::openat(CWD, root, OPEN_DIRECTORY & !OFlags::NOFOLLOW, Mode::empty());
         let directory = File::from(directory.map_err(|error| root_error(error.into()))?);
         let metadata = directory.metadata().map_err(root_error)?;

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use veritar_core::Attribute;
+use veritar_core::{OtherTimes, Timestamp};
 
 use super::anomaly::AnomalyKind;
 use super::pax::{PaxRecords, parse_decimal, parse_time};
@@ -64,6 +65,7 @@ pub(super) struct Overrides {
     pub(super) sparse_map: PaxSparseMap,
     /// The directory listing that `tar --format=posix --listed-incremental` writes.
     pub(super) dumpdir: Option<Vec<u8>>,
+    pub(super) other_times: Option<OtherTimes>,
     pub(super) attributes: Vec<Attribute>,
     pub(super) uid: Option<u64>,
     pub(super) gid: Option<u64>,
@@ -179,6 +181,7 @@ impl Overrides {
         }
         self.has_solaris_holes = false;
         self.dumpdir = None;
+        self.other_times = None;
         self.attributes.clear();
 
         self.pax_headers = 0;
@@ -298,6 +301,11 @@ impl Overrides {
             b"SCHILY.realsize" => set_number("SCHILY.realsize", &mut self.star_real_size),
             b"GNU.dumpdir" if !is_global => self.dumpdir = Some(value.to_vec()),
             b"SUN.holesdata" => self.has_solaris_holes = !is_global,
+            b"atime" | b"ctime" => {
+                let times = self.other_times.get_or_insert_default();
+                let time = if keyword == b"atime" { &mut times.atime } else { &mut times.ctime };
+                *time = parse_time(value).map(|(seconds, nanoseconds)| Timestamp { seconds, nanoseconds });
+            }
             b"mtime" => {
                 self.mtime = parse_time(value);
                 if self.mtime.is_none() && !value.is_empty() {

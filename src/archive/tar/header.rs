@@ -6,6 +6,7 @@
 //! Each accessor reads its field with `field::<OFFSET, LENGTH>()`.
 
 use veritar_core::to_u64;
+use veritar_core::{OtherTimes, Timestamp};
 
 use super::number::{Number, NumberError, parse};
 
@@ -166,6 +167,25 @@ impl<'a> RawHeader<'a> {
         let [first_byte, ..] = *field;
         let has_base256_marker = first_byte >= 0x80;
         is_octal || (has_base256_marker && parse(field).is_ok())
+    }
+
+    /// Returns the times that star, and GNU tar in an incremental archive, store in the header.
+    pub(crate) fn other_times(self) -> Option<OtherTimes> {
+        let fields = if self.field::<345, 1>() != &[0] && self.has_access_time() {
+            [self.field::<345, 12>(), self.field::<357, 12>()]
+        } else if self.is_star() {
+            [self.field::<476, 12>(), self.field::<488, 12>()]
+        } else {
+            return None;
+        };
+        let time = |field: &[u8; 12]| {
+            parse(field)
+                .ok()
+                .filter(|number| number.value != 0)
+                .map(|number| Timestamp { seconds: number.value, nanoseconds: 0 })
+        };
+        let [atime, ctime] = fields.map(time);
+        Some(OtherTimes { atime, ctime })
     }
 
     /// Returns whether a GNU header has a sparse map, and whether it has the size of a sparse file. Like bsdtar, this

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use veritar_core::{Entry, Finding};
+use veritar_core::{Entry, Finding, OtherTimes};
 use veritar_io::{Chunk, zeros};
 
 /// Tells the walk what to do with a member's content.
@@ -23,6 +23,10 @@ pub enum MemberAction {
 pub trait Sink {
     /// Receives the typeflag of a tar member, just before [`Self::entry`].
     fn tar_type(&mut self, _tar_type: u8) {}
+
+    /// Announces further times of the next member, if the archive records any.
+    #[doc(hidden)]
+    fn other_times(&mut self, _times: OtherTimes) {}
 
     /// Receives the metadata of the next member, and decides what happens to its content.
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction;

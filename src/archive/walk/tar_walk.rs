@@ -107,6 +107,7 @@ fn walk_with(
         hole_bytes: 0,
         is_hole_dropped: false,
         dumpdir: None,
+        pax_times: None,
         damage: DamageContext::default(),
     };
 
@@ -174,6 +175,8 @@ struct Walk {
     is_hole_dropped: bool,
     /// The offset of the current member and its directory listing, while a `D` member of an incremental backup is read.
     dumpdir: Option<(u64, Dumpdir)>,
+    /// The times from the pax header of the next member.
+    pax_times: Option<veritar_core::OtherTimes>,
     damage: DamageContext,
 }
 
@@ -238,6 +241,9 @@ impl Walk {
     }
 
     fn begin_member(&mut self, member: &Member<'_>, sink: &mut dyn Sink) {
+        if let Some(times) = self.pax_times.take().or_else(|| member.header.other_times()) {
+            sink.other_times(times);
+        }
         sink.tar_type(member.header.typeflag());
         self.path.clear();
         self.path.extend_from_slice(member.path);
@@ -250,6 +256,9 @@ impl Walk {
 
     /// Reports anomalies, then ends the current member if the parser is past it.
     fn finish_member(&mut self, parser: &mut Parser, sink: &mut dyn Sink) {
+        if let Some(times) = parser.take_other_times() {
+            self.pax_times = Some(times);
+        }
         if let Some(listing) = parser.pax_listing.take() {
             sink.directory_listing(&listing);
         }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use crc_fast::{CrcAlgorithm, checksum};
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use veritar_core::{Entry, EntryKind, Timestamp, bytes_at, le_u16, le_u32};
+use veritar_core::{Entry, EntryKind, OtherTimes, Timestamp, bytes_at, le_u16, le_u32};
 
 use super::records::{CentralEntry, Common};
 
@@ -91,6 +91,20 @@ impl<'a> ExtraFields<'a> {
         self.find(OLD_UNIX_FIELD).or_else(|| self.find(PKWARE_UNIX_FIELD))
     }
 
+    /// The field has flags, and then those of the three times whose flags are set.
+    fn other_times(self) -> OtherTimes {
+        let Some((flags, times)) = self.find(TIME_FIELD).and_then(<[u8]>::split_first) else {
+            return OtherTimes::default();
+        };
+        let mut times = times
+            .as_chunks()
+            .0
+            .iter()
+            .map(|bytes| Timestamp { seconds: i32::from_le_bytes(*bytes).into(), nanoseconds: 0 });
+        let [_, atime, ctime] = [1, 2, 4].map(|flag| if flags & flag == 0 { None } else { times.next() });
+        OtherTimes { atime, ctime }
+    }
+
     fn owner(self) -> Option<(u64, u64)> {
         let Some(field) = self.find(OWNER_FIELD) else {
             let ids = self.old_unix_field()?.get(8..12)?;
@@ -114,6 +128,7 @@ pub(crate) struct Stamp {
     /// The DOS time, which has no time zone. It is `None` if it is not a valid time.
     local_time: Option<DateTime>,
     exact_time: Option<Timestamp>,
+    other_times: OtherTimes,
     owner: Option<(u64, u64)>,
 }
 
@@ -124,7 +139,7 @@ impl Stamp {
         let (month, day) = (bits(dos_date, 5, 4), bits(dos_date, 0, 5));
         let (hour, minute, second) = (bits(dos_time, 11, 5), bits(dos_time, 5, 6), bits(dos_time, 0, 5) * 2);
         let local_time = DateTime::new(year, month, day, hour, minute, second, 0).ok();
-        Self { local_time, exact_time: extra.modified(year), owner: extra.owner() }
+        Self { local_time, exact_time: extra.modified(year), other_times: extra.other_times(), owner: extra.owner() }
     }
 
     /// Interprets the DOS time in the time zone of this machine, as unzip does.
@@ -141,6 +156,7 @@ pub(crate) struct Metadata<'a> {
     mode: u32,
     owner: (u64, u64),
     modified: Timestamp,
+    pub(crate) other_times: OtherTimes,
 }
 
 impl<'a> Metadata<'a> {
@@ -165,7 +181,7 @@ impl<'a> Metadata<'a> {
         let exact_time = local.stamp.exact_time.or(central_stamp.and_then(|stamp| stamp.exact_time));
         let modified = exact_time.or_else(|| local.stamp.assumed_time()).unwrap_or_default();
         let owner = local.stamp.owner.or(central_stamp.and_then(|stamp| stamp.owner)).unwrap_or_default();
-        Self { path, kind, mode, owner, modified }
+        Self { path, kind, mode, owner, modified, other_times: local.stamp.other_times }
     }
 
     /// Returns the entry for a member without content, whose local header is at `offset`.

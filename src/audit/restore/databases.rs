@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use veritar_core::{escaped_short, shell_quoted};
 use veritar_history::document::{Database, DatabaseKind};
 
-use super::{PlannedRestoreStep, stop_if};
+use super::{PIPEFAIL, PlannedRestoreStep, stop_if};
 
 /// The maximum length of the part of a new name that comes from the dump. PostgreSQL allows 63 bytes in total.
 const MAX_NAME_CHARS: usize = 45;
@@ -80,7 +80,7 @@ fn postgres_needs(dump: &Dump) -> Vec<String> {
 /// Returns the commands that pipe the restore script of a dump into `client`.
 fn run_script(dump: &Dump, new_name: Option<&str>, client: &str) -> Vec<String> {
     let option = new_name.map(|name| format!(" --database {name}")).unwrap_or_default();
-    vec!["set -o pipefail".to_owned(), format!("veritar restore-script {}{option} |\n  {client}", dump.path)]
+    vec![PIPEFAIL.to_owned(), format!("veritar restore-script {}{option} |\n  {client}", dump.path)]
 }
 
 /// `-X` ignores the user's `.psqlrc`.
@@ -119,7 +119,7 @@ fn postgres_server(dump: &Dump) -> PlannedRestoreStep {
 fn mysql(dump: &Dump, name: &str) -> PlannedRestoreStep {
     PlannedRestoreStep {
         action: format!("Restore the MySQL or MariaDB dump into the new database {name}, or into those that it names"),
-        warning: Some("Missing definers of views and routines are created as locked accounts."),
+        warning: Some("Missing definers are created as locked accounts, and events are disabled."),
         needs: vec![
             "a server, and access as an administrator; with MySQL's client, replace `mariadb` with `mysql`".to_owned(),
         ],

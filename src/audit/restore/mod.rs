@@ -68,13 +68,20 @@ impl PlannedRestoreStep {
             [] => None,
             [command] => Some(command.clone()),
             commands => {
-                let lines: Vec<String> =
-                    commands.iter().flat_map(|command| command.lines()).map(|line| format!("  {line}\n")).collect();
+                let lines: Vec<String> = commands
+                    .iter()
+                    .filter(|command| *command != PIPEFAIL)
+                    .flat_map(|command| command.lines())
+                    .map(|line| format!("  {line}\n"))
+                    .collect();
                 Some(format!("(\n  set -eo pipefail\n{})", lines.concat()))
             }
         }
     }
 }
+
+/// Makes a pipeline fail if any of its commands does.
+const PIPEFAIL: &str = "set -o pipefail";
 
 /// The placeholders for values that no archive states, each with its meaning.
 const PLACEHOLDERS: [(&str, &str); 11] = [

@@ -16,11 +16,14 @@ mod mounts;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use veritar_archive::{DatabaseLimits, PackOptions, estimate_size, is_sqlite_file, pack};
-use veritar_core::escaped_path;
+use veritar_archive::{
+    ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, is_sqlite_file, treatment,
+};
+use veritar_core::{escaped_path, to_u64};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
+use crate::files::{FileSelection, Tree, absolute};
 use crate::naming::{command_series, named_archive_name, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
@@ -56,6 +59,7 @@ pub struct CommandOptions {
 #[derive(Debug)]
 pub struct CommandBackup {
     options: CommandOptions,
+    selection: FileSelection,
     cleanup: Cleanup,
     /// This is set between [`Product::create_data`] and [`Product::write_archive`].
     prepared: Option<PreparedPath>,
@@ -73,13 +77,51 @@ struct PreparedPath {
 impl CommandBackup {
     /// Creates the backup with these options.
     pub fn new(options: CommandOptions) -> Self {
-        Self { options, cleanup: Cleanup::default(), prepared: None }
+        Self { options, selection: FileSelection::default(), cleanup: Cleanup::default(), prepared: None }
+    }
+
+    /// Leaves files out, if the path is a directory.
+    #[must_use]
+    pub fn selecting(self, selection: FileSelection) -> Self {
+        Self { selection, ..self }
+    }
+
+    /// Whether `path` is a file that is no backup by itself, and so is packed into a tar. What a command has written is
+    /// meant to be a backup.
+    fn is_ordinary_file(&self, path: &Path) -> bool {
+        if self.options.command.is_some() || self.options.suffix.is_some() || !path.is_file() {
+            return false;
+        }
+        let name = FileName::new(path.as_os_str().as_encoded_bytes());
+        let kind =
+            classify(name, &veritar_io::read_up_to(path, to_u64(HEAD_BYTES)).unwrap_or_default(), ContentOrigin::Named);
+        let is_ordinary = matches!(
+            kind,
+            ContentKind::Ordinary | ContentKind::ShortText | ContentKind::Unknown | ContentKind::Unsupported
+        );
+        let is_skipped = is_ordinary && treatment(kind, name.promise(), ContentOrigin::Found) == Treatment::Skip;
+        (is_skipped || kind == ContentKind::File(SingleFile::Export)) && !name.promise().is_backup()
+    }
+
+    fn copy(&self, path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+        context.notify(&Self::read_action(path));
+        if path.is_dir() || self.is_ordinary_file(path) {
+            return Tree { roots: &root_of(path), selection: &self.selection }.pack(context, out);
+        }
+        let file = product_file::open(path)?;
+        let file = file.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
+        if is_sqlite_file(&file).unwrap_or(false) {
+            return database_file::copy(path, context, out);
+        }
+        product_file::copy(path, &file, context, out)?;
+        Ok(ProductReport::default())
     }
 
     /// Returns the suffix of the archive without its leading dot. It is empty if the options suggest none.
     fn suffix(&self) -> String {
         let suffix = match (&self.options.suffix, &self.options.path) {
             (Some(suffix), _) => suffix.clone(),
+            (None, Some(path)) if self.is_ordinary_file(path) => "tar".to_owned(),
             (None, Some(path)) => suffix_of(path),
             (None, None) => String::new(),
         };
@@ -145,18 +187,11 @@ impl Product for CommandBackup {
         }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));
-            product_file::check_target(target.as_ref().and_then(Target::directory), path)?;
-        }
-
-        if let (Some(path), None) = (path, command) {
-            let size = if path.is_dir() {
-                estimate_size(path, &pack_options(context))
-            } else {
-                path.metadata().map(|metadata| metadata.len())
-            };
-            inspection.expected_bytes = Some(size.map_err(|error| {
-                BackupError::Refused(format!("failed to read {}: {error}; check --path", escaped_path(path)))
-            })?);
+            let tree = Tree { roots: &root_of(path), selection: &self.selection };
+            tree.check_target(target.as_ref().and_then(Target::directory))?;
+            if command.is_none() {
+                inspection.expected_bytes = Some(tree.estimate(context)?);
+            }
         }
         Ok(inspection)
     }
@@ -183,7 +218,7 @@ impl Product for CommandBackup {
             self.prepared.take().unwrap_or_else(|| self.prepare_path(context));
 
         let written = result.and_then(|()| match (&self.options.path, &self.options.command) {
-            (Some(path), _) => copy(path, context, out),
+            (Some(path), _) => self.copy(path, context, out),
             (None, Some(command)) => context.stream(BACKUP_ACTION, command, out).map(|_| ProductReport::default()),
             (None, None) => Err(BackupError::not_inspected()),
         });
@@ -206,15 +241,6 @@ impl Product for CommandBackup {
         let mut warnings = context.take_warnings();
         warnings.extend(postponed_warning);
         ProductReport { warnings, ..ProductReport::default() }
-    }
-}
-
-fn pack_options(context: &BackupContext) -> PackOptions<'_> {
-    PackOptions {
-        wait_for_writers: true,
-        databases: Some(DatabaseLimits::default()),
-        stop: Some(&context.stop),
-        ..PackOptions::default()
     }
 }
 
@@ -246,22 +272,10 @@ fn run_into(command: &Command, path: &Path, context: &BackupContext) -> Result<(
     Ok(())
 }
 
-/// Writes `path` to `out`. A file is copied, and a directory is packed as a tar.
-fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-    context.notify(&CommandBackup::read_action(path));
-    let mut report = ProductReport::default();
-    if path.is_dir() {
-        report.add_packed(&pack(path, &pack_options(context), out)?);
-    } else {
-        let file = product_file::open(path)?;
-        let file = file.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
-        // A read error is reported when the file is copied.
-        if is_sqlite_file(&file).unwrap_or(false) {
-            return database_file::copy(path, context, out);
-        }
-        product_file::copy(path, &file, context, out)?;
-    }
-    Ok(report)
+/// The members of a directory have no prefix, and a file keeps its name.
+fn root_of(path: &Path) -> [(PathBuf, Vec<u8>); 1] {
+    let name = path.file_name().filter(|_| path.is_file()).unwrap_or_default();
+    [(absolute(path), name.as_encoded_bytes().to_vec())]
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use clap::Command;
 /// The heading and the commands of each group.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Check backups", &["verify", "audit", "rehearse", "rules", "explain", "repair"]),
-    ("Look inside backups, and get files back", &["list", "extract", "cat", "find", "diff", "restore-script"]),
+    ("Look inside backups, and get files back", &["show", "list", "extract", "cat", "find", "diff", "restore-script"]),
     ("Make backups", &["backup", "status", "prune", "series"]),
     ("Docker Swarm, UCP and DTR clusters", &["restore", "unlock-swarm", "job"]),
     ("Set-up", &["config", "schema", "completions", "man"]),

@@ -26,7 +26,6 @@ pub(crate) struct KeepArgs {
     ///
     /// veritar looks at the last N days that have an archive, and keeps the newest archive of each. Days are in UTC.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    #[arg(hide_short_help = true)]
     keep_daily: Option<u32>,
     /// Keep one archive per week for N weeks
     ///

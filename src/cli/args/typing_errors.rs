@@ -8,11 +8,12 @@ use clap::error::{ContextKind, ContextValue};
 use crate::cli::terminal::url_secrets::without_url_secrets;
 
 /// Names that other programs have for a command, and what to run instead.
-const COMMANDS: [(&[&str], &str); 5] = [
+const COMMANDS: [(&[&str], &str); 6] = [
     (&["check", "test", "validate", "scan"], "to verify archives, run `veritar verify PATH`"),
     (&["unpack", "untar", "export", "x"], "to extract files, run `veritar extract ARCHIVE --to DIRECTORY`"),
     (&["version"], "run `veritar --version`"),
-    (&["ls", "show", "info"], "to list the members, run `veritar list ARCHIVE`"),
+    (&["info", "du", "stat", "inspect"], "to describe an archive, run `veritar show PATH`"),
+    (&["ls"], "to list the members, run `veritar list ARCHIVE`"),
     (&["create", "save"], "to make a backup, run `veritar backup`"),
 ];
 
@@ -21,7 +22,7 @@ const COMMANDS: [(&[&str], &str); 5] = [
 const PASSWORD_OPTION_PREFIX: &str = "--pass";
 
 /// Adds a suggestion to the error about an unknown command or option.
-pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
+pub(crate) fn with_suggestion(mut error: clap::Error, words: &[std::ffi::OsString]) -> clap::Error {
     let typed = |kind| match error.get(kind) {
         Some(ContextValue::String(typed)) => Some(typed.clone()),
         _ => None,
@@ -30,7 +31,15 @@ pub(crate) fn with_suggestion(mut error: clap::Error) -> clap::Error {
         let known = COMMANDS.iter().find(|(names, _)| names.contains(&&*command)).map(|(_, tip)| *tip);
         let archive =
             || Path::new(&command).exists().then_some("to verify an archive or a directory, run `veritar verify PATH`");
-        if let Some(tip) = known.or_else(archive) {
+        let is_backup = words.iter().take_while(|word| **word != *command).any(|word| word == "backup");
+        let is_path = command.contains('/') || Path::new(&command).exists();
+        let files = (is_backup && is_path).then(|| {
+            format!(
+                "run `veritar backup files {} --to DIRECTORY`",
+                veritar_core::escaped_message(&veritar_core::shell_quoted(&command))
+            )
+        });
+        if let Some(tip) = files.or_else(|| known.or_else(archive).map(str::to_owned)) {
             error.remove(ContextKind::SuggestedSubcommand);
             error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
         }

@@ -20,6 +20,7 @@ pub(crate) mod restore_script;
 pub(crate) mod rules;
 pub(crate) mod schema;
 pub(crate) mod series;
+pub(crate) mod show;
 pub(crate) mod status;
 pub(crate) mod unlock_swarm;
 pub(crate) mod verify;

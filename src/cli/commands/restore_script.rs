@@ -64,7 +64,14 @@ pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
             "the script contains the whole dump; pipe it into psql, mariadb or less".to_owned(),
         ));
     }
-    match write_restore_script(dump, args.database.as_deref(), &batch.options.read, &mut &batch.secrets, &mut out) {
+    match write_restore_script(
+        dump,
+        args.database.as_deref(),
+        &batch.options.read,
+        &mut &batch.secrets,
+        &mut out,
+        &output::print_warning,
+    ) {
         Ok(()) => Ok(Exit::Pass),
         Err(Failure::InputOutput(message)) => Err(CliError::InputOutput(message)),
         Err(Failure::Finding(code, message)) => {

@@ -15,6 +15,7 @@ use veritar_history::{Baseline, ItemChoices, Sighting};
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::{Error, Verdict, Verification, VerifyOptions};
+use veritar_verify::{PathFilter, SurveyRequest};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
@@ -24,6 +25,7 @@ use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;
+use crate::cli::read::restorable::accepting_unknown_products;
 use crate::cli::read::search;
 use crate::cli::reports::Reports;
 use crate::cli::reports::run_log::RunLog;
@@ -35,6 +37,9 @@ const EXAMPLES: &str = "\
 Examples:
   # Check any tar archive or database dump for damage
   veritar verify --allow-unknown shop.tar.gz
+  # Also fail if a file or directory is missing
+  veritar verify --require shop.db --require uploads shop.tar.gz
+
   # Check an encrypted backup
   veritar verify ucp.tar.gpg --passphrase-file passphrase
   # Check all backups in a directory, and that the newest is recent
@@ -71,6 +76,13 @@ pub(crate) struct Verify {
     pub(crate) search: SearchArgs,
     #[command(flatten)]
     pub(crate) checks: CheckArgs,
+    /// Fail unless the archive has this file or directory (repeatable)
+    ///
+    /// The pattern must match a file with content, or a directory that contains one. A pattern without a slash matches
+    /// a name in any directory. An intact archive then passes without further rules. The rules of a recognised product
+    /// still apply.
+    #[arg(long, value_name = "PATTERN", help_heading = "Checks")]
+    require: Vec<String>,
     #[command(flatten)]
     pub(crate) items: ItemArgs,
     /// Check certificates and the backup's age as of this date
@@ -151,6 +163,13 @@ fn add_losses(mut baseline: Baseline, verified: &mut Verification, choices: &Ite
 pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     let mut options = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
+    let mut survey = SurveyRequest::default();
+    for pattern in &args.require {
+        let filter = PathFilter::new(std::slice::from_ref(pattern), &[])
+            .map_err(|invalid| CliError::Usage(format!("--require: {invalid}")))?;
+        survey.required.push((pattern.clone(), filter));
+        options = accepting_unknown_products(&options);
+    }
     let (previous_bytes, previous) = args.previous.as_deref().map(options::previous).transpose()?.unzip();
     options.previous_bytes = previous_bytes;
     let found = search::prepare(&args.search, &args.archives, &options.rules)?
@@ -196,7 +215,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let archives = found.paths;
     let secrets = SharedSecrets::new(secrets);
     let checksums = Arc::default();
-    let batch = Batch { archives, records, checksums, exclusions, inside, options: options.clone(), secrets };
+    let batch = Batch { archives, records, checksums, exclusions, inside, options: options.clone(), survey, secrets };
     let choices = args.items.choices();
     let baseline =
         args.previous.as_deref().zip(previous).and_then(|(path, previous)| baseline_of(path, previous, &batch));

@@ -69,7 +69,8 @@ impl AuditRun {
         let records = GivenRecords::default();
         let inside = options::inside(typed);
         let checksums = results.map(|results| results.checksums()).unwrap_or_default();
-        let batch = Batch { archives, records, checksums, exclusions, inside, options, secrets };
+        let batch =
+            Batch { archives, records, checksums, exclusions, inside, options, survey: Default::default(), secrets };
         Ok(Arc::new(Self { batch, results: results.cloned() }))
     }
 

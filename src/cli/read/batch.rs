@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use veritar_io::ArchivePath;
 use veritar_verify::{
-    Archive, Error, Exclusions, FolderChecksums, Progress, Verification, VerifyOptions, verify_inside,
+    Archive, Error, Exclusions, FolderChecksums, Progress, SurveyRequest, Verification, VerifyOptions, verify_inside,
 };
 
 use crate::cli::args::RunArgs;
@@ -46,6 +46,7 @@ pub(crate) struct Batch {
     /// The path to a nested archive, as `--inside` names it.
     pub(crate) inside: Vec<Vec<u8>>,
     pub(crate) options: VerifyOptions,
+    pub(crate) survey: SurveyRequest,
     pub(crate) secrets: SharedSecrets,
 }
 
@@ -85,6 +86,7 @@ impl Batch {
     fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Verification>, Error> {
         let archive = Archive::of(path)
             .sharing(&self.checksums)
+            .surveyed(self.survey.clone())
             .excluding(&self.exclusions)
             .compared_with(self.records.for_archive(path));
         verify_inside(archive, &self.inside, options, &mut &self.secrets)

@@ -118,6 +118,11 @@ impl<T> Unreported<T> {
 }
 
 impl<T> Inspected<T> {
+    /// Makes the messages name the archive, if the command reads several.
+    pub(crate) fn among(self, count: ArchiveCount) -> Self {
+        if count == ArchiveCount::Several { Self { count, ..self } } else { self }
+    }
+
     /// Returns the findings about the innermost archive.
     pub(crate) fn findings(&self) -> Vec<Finding> {
         self.archive.iter().flat_map(|archive| archive.outcome.all_findings()).cloned().collect()

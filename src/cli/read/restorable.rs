@@ -1,4 +1,4 @@
-//! Verifies archives in order to restore them.
+//! Verifies archives in order to restore or describe them.
 
 use std::sync::Arc;
 
@@ -18,6 +18,7 @@ pub(crate) fn batch_of(archives: Vec<ArchivePath>, options: VerifyOptions, secre
         records: GivenRecords::default(),
         checksums: Arc::default(),
         inside: Vec::new(),
+        survey: Default::default(),
         options,
         secrets: SharedSecrets::new(secrets),
     }

@@ -8,10 +8,13 @@ use veritar_rule::RuleSet;
 use veritar_verify::FoundArchives;
 
 use crate::cli::args::{RunArgs, SearchArgs};
-use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use veritar_io::ArchivePath;
 use veritar_verify::Exclusions;
+
+/// If more files than this were skipped, they are only counted.
+const MAX_NAMED_FILES: usize = 3;
 
 /// Prepares a search. `own_rules` recognise directories that are backups, in addition to the built-in rule sets.
 pub(crate) fn prepare(
@@ -64,5 +67,20 @@ pub(crate) fn report_other_files(found: &FoundArchives, typed: &RunArgs, verbose
         0 => {}
         1 => output::print_note("1 other file does not look like a backup and was not checked"),
         count => output::print_note(&format!("{count} other files do not look like backups and were not checked")),
+    }
+}
+
+/// Reports everything that a search has left out, and returns the exit code for that.
+pub(crate) fn report_gaps(found: &FoundArchives, typed: &RunArgs) -> Exit {
+    report_excluded(found, typed);
+    report_other_files(found, typed, found.other_files.len() <= MAX_NAMED_FILES);
+    warn_if_empty(found);
+    for (path, error) in &found.errors {
+        output::print_error(&format!("failed to read {path}: {error}"));
+    }
+    match (found.errors.is_empty(), found.empty_directories.is_empty()) {
+        (false, _) => Exit::InputOutput,
+        (true, false) => Exit::Inconclusive,
+        (true, true) => Exit::Pass,
     }
 }

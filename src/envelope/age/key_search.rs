@@ -147,7 +147,7 @@ pub fn has_age_identity(file: &Secret) -> bool {
 /// Yields the identities in a file, which has one on each line. All other lines are skipped, such as comments and
 /// OpenPGP keys. The crate zeroes an identity when it is dropped.
 fn identities_in(file: &Secret) -> impl Iterator<Item = Box<dyn Identity>> {
-    let lines = file.reveal().split(|byte| *byte == b'\n');
+    let lines = file.reveal().split(|byte| matches!(byte, b'\n' | b'\r'));
     lines.filter_map(|line| parse_identity(str::from_utf8(line.trim_ascii()).ok()?))
 }
 

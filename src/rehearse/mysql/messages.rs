@@ -8,13 +8,14 @@ use veritar_core::{code, counted, escaped_short};
 use veritar_probe::ClientOutline;
 
 use crate::confinement::LineReader;
-use crate::plan::Script;
+use crate::plan::{MysqlPlan, Script};
 use crate::{Failure, Rehearsal, not_possible};
 
 /// This follows the dump. Its answer shows that the client has read everything. It takes the delimiter twice.
 pub(super) const END_QUERY: &str = "{}\nSELECT CONCAT('end of ', 'the rehearsed dump'){}\n";
 const END_ANSWER: &[u8] = b"end of the rehearsed dump";
 
+const NO_SUCH_DATABASE: u32 = 1049;
 const NO_SUCH_TABLE: u32 = 1146;
 const TRUNCATED_VALUE: u32 = 1265;
 /// Dumps switch strict mode off, so the server only warns if it changes a value.
@@ -37,7 +38,9 @@ fn meaning(number: u32) -> (&'static str, Cause) {
         1062 => ("two rows have the same key", Cause::Dump),
         1136 => ("a row has the wrong number of values", Cause::Dump),
         1216 | 1452 => ("a row violates a foreign key", Cause::Dump),
-        1049 | NO_SUCH_TABLE => ("a table or database does not exist", Cause::Dump),
+        NO_SUCH_DATABASE | NO_SUCH_TABLE => ("a table or database does not exist", Cause::Dump),
+        1100 => ("it uses a table or sequence that the dump has not locked; dump with `--skip-add-locks`", Cause::Dump),
+        3552 => ("it drops the system database; dump without `--add-drop-database`", Cause::Dump),
         1054 => ("a column does not exist", Cause::DumpOrVersion),
         1005 | 1215 | 1822 | 1824 | 3780 | 6125 => {
             ("a foreign key or an option of the table is invalid", Cause::DumpOrVersion)
@@ -70,8 +73,10 @@ fn meaning(number: u32) -> (&'static str, Cause) {
 }
 
 /// A message such as `ERROR 1062 (23000) at line 40: …`.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct ClientError {
+    /// The database of the table that does not exist, if that is the error.
+    missing_in: Option<String>,
     /// The number is missing if the client itself refused a command.
     number: Option<u32>,
     pub(super) line: u64,
@@ -80,13 +85,24 @@ pub(super) struct ClientError {
 impl ClientError {
     pub(super) fn parse(line: &[u8]) -> Option<Self> {
         let text = String::from_utf8_lossy(line.strip_prefix(b"ERROR ")?);
-        let (start, _) = text.split_once(": ")?;
+        let (start, message) = text.split_once(": ")?;
         let (number, line) = (start.split(' ').next()?.parse().ok(), start.split_once("at line ")?.1.parse().ok()?);
-        Some(Self { number, line })
+        let missing =
+            message.split(['\'', '.']).nth(1).filter(|_| matches!(number, Some(NO_SUCH_DATABASE | NO_SUCH_TABLE)));
+        Some(Self { missing_in: missing.map(str::to_owned), number, line })
     }
 
     /// Explains the error at which the client has stopped loading the `script`.
-    pub(super) fn explain(self, script: &Script, outline: &ClientOutline, is_original_version: bool) -> Failure {
+    pub(super) fn explain(self, script: &Script, plan: &MysqlPlan<'_>, is_original_version: bool) -> Failure {
+        let outline = plan.outline;
+        let is_other_database = |name: &&[u8]| outline.qualifiers.contains(*name) && !plan.databases().contains(name);
+        if let Some(name) = self.missing_in.as_deref().map(str::as_bytes).filter(is_other_database) {
+            return not_possible(format!(
+                "the dump uses the database {}, which it does not contain; restore that one first, or \
+                     dump both together",
+                escaped_short(name)
+            ));
+        }
         if self.number == Some(NO_SUCH_TABLE) && outline.tables.is_empty() {
             return not_possible("the dump creates no tables, so rehearse a dump that has the definitions too");
         }
@@ -121,7 +137,7 @@ pub(super) struct FirstError(pub(super) Option<ClientError>);
 
 impl LineReader for FirstError {
     fn add_line(&mut self, line: &[u8]) {
-        self.0 = self.0.or_else(|| ClientError::parse(line));
+        self.0 = self.0.take().or_else(|| ClientError::parse(line));
     }
 }
 

@@ -67,7 +67,7 @@ pub(crate) fn rehearse(
     let exit_code =
         rehearsal.step("load the dump", || confinement.run(client, &watch, feed, &mut output, &mut errors))?;
     if let Some(error) = errors.finish().0 {
-        return Err(error.explain(&script, &outline, is_original_version));
+        return Err(error.explain(&script, &plan, is_original_version));
     }
 
     let earlier_errors = rehearsal.error_count();
@@ -95,11 +95,21 @@ pub(crate) fn write_script(
     database: Option<&str>,
     context: &mut RehearsalContext<'_>,
     out: Input<'_>,
+    warn: &dyn Fn(&str),
 ) -> Result<std::io::Result<()>, Failure> {
     let (outline, original) = (source.client_outline(SqlEngine::Mysql, context)?, Header::read(head).database);
     let wanted = database.map(str::as_bytes).or(original.as_deref()).unwrap_or(DEFAULT_DATABASE.as_bytes());
     let watch = Watch::checking(context.options);
-    MysqlPlan::new(&outline, original.as_deref(), wanted)
-        .script()
-        .write(out, |editor| source.stream_text(context, &watch, editor))
+    let plan = MysqlPlan::new(&outline, original.as_deref(), wanted);
+    if database.is_some() && !plan.databases().contains(wanted) {
+        let names: Vec<String> = plan.databases().into_iter().map(escaped_short).collect();
+        warn(&format!("--database does not apply, because the dump refers to {} by name", names.join(", ")));
+    }
+    if !outline.events.is_empty() {
+        warn(
+            "events are created disabled, because they could delete restored rows; see `SHOW EVENTS`, \
+                 and start each with `ALTER EVENT … ENABLE`",
+        );
+    }
+    plan.script().write(out, |editor| source.stream_text(context, &watch, editor))
 }

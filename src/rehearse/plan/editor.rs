@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use veritar_core::{to_u64, to_usize};
 
-/// The name of a database is within this many bytes of the start of a statement.
+/// The name of a database, or the status of an event, is within this many bytes of the start of a statement.
 const MAX_HELD_BYTES: usize = 4096;
 
 pub(super) enum Edit {
@@ -16,6 +16,8 @@ pub(super) enum Edit {
     },
     /// Puts this quoted name in the place of the one after the keyword `DATABASE`.
     RenameDatabase(Vec<u8>),
+    /// Gives a `CREATE EVENT` the status `DISABLE`.
+    DisableEvent,
 }
 
 impl Edit {
@@ -28,7 +30,7 @@ pub(crate) struct Editor<'a> {
     out: &'a mut (dyn Write + Send),
     result: io::Result<()>,
     offset: u64,
-    /// The start of the statement that is being renamed.
+    /// The start of the statement that is being rewritten.
     held: Option<Vec<u8>>,
 }
 
@@ -72,21 +74,25 @@ impl<'a> Editor<'a> {
                     self.emit(after.as_bytes());
                 }
             }
-            Edit::RenameDatabase(name) => {
-                if is_first {
-                    self.held = Some(Vec::new());
-                }
-                match &mut self.held {
-                    Some(held) => held.extend_from_slice(piece),
-                    None => self.emit(piece),
-                }
-                if let Some(held) = self.held.take_if(|held| is_last || held.len() > MAX_HELD_BYTES) {
-                    self.emit(&renamed(&held, name));
-                }
-            }
+            Edit::RenameDatabase(name) => self.rewrite_start(piece, is_first, is_last, |start| renamed(start, name)),
+            Edit::DisableEvent => self.rewrite_start(piece, is_first, is_last, disabled),
         }
         if is_last {
             self.edits = &self.edits[1..];
+        }
+    }
+
+    /// Collects the start of a statement for `rewrite`, and passes on the rest.
+    fn rewrite_start(&mut self, piece: &[u8], is_first: bool, is_last: bool, rewrite: impl Fn(&[u8]) -> Vec<u8>) {
+        if is_first {
+            self.held = Some(Vec::new());
+        }
+        match &mut self.held {
+            Some(held) => held.extend_from_slice(piece),
+            None => self.emit(piece),
+        }
+        if let Some(held) = self.held.take_if(|held| is_last || held.len() > MAX_HELD_BYTES) {
+            self.emit(&rewrite(&held));
         }
     }
 }
@@ -135,6 +141,24 @@ fn renamed(statement: &[u8], name: &[u8]) -> Vec<u8> {
         start += word.len() + 1;
     }
     [b"NOT_RENAMED ", statement].concat()
+}
+
+/// The optional status stands between the schedule and `COMMENT` or `DO`. If that place cannot be found, the result is
+/// a syntax error.
+fn disabled(statement: &[u8]) -> Vec<u8> {
+    let (mut start, mut is_after_name) = (0, false);
+    for word in statement.split(u8::is_ascii_whitespace) {
+        let (before, from_word) = statement.split_at(start);
+        match &word.to_ascii_uppercase()[..] {
+            b"SCHEDULE" => is_after_name = true,
+            b"DISABLE" if is_after_name => return statement.to_vec(),
+            b"ENABLE" if is_after_name => return [before, b"DISABLE", &from_word[word.len()..]].concat(),
+            b"COMMENT" | b"DO" if is_after_name => return [before, b"DISABLE ", from_word].concat(),
+            _ => {}
+        }
+        start += word.len() + 1;
+    }
+    [b"NOT_DISABLED ", statement].concat()
 }
 
 #[cfg(test)]

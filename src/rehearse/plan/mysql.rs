@@ -17,7 +17,7 @@ const GUARD: &str = "SET @used = (SELECT MIN(name) FROM (
     UNION SELECT CONVERT(event_schema USING utf8mb4) FROM information_schema.events) AS used
     WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys') AND ({}));
 SET sql_mode = IF(@used IS NULL, @@sql_mode,
-    CONCAT('the dump could overwrite the database ', @used, '; use another server or name'));
+    CONCAT('the dump could overwrite the database ', @used, '; use a server without it'));
 SET @step = IF(@used IS NULL, 'DO 0', CONCAT('KILL ', CONNECTION_ID()));
 ";
 const RUN_STEP: &str = "PREPARE step FROM @step; EXECUTE step;\n";
@@ -76,16 +76,27 @@ impl<'o> MysqlPlan<'o> {
         sql.extend(filled(GUARD, &[&condition]));
         sql.extend(RUN_STEP.as_bytes());
 
-        // Only `mysqldump --databases` states the character set of a database. Its tables are the best evidence.
-        let charset = self.outline.charset.as_deref().unwrap_or("utf8mb4").as_bytes();
+        // Only `mysqldump --databases` states the character set of a database. Its tables are the best evidence, but a
+        // guess that is too narrow would make routines reject their arguments.
+        let charset =
+            self.outline.charset.as_deref().filter(|_| !self.outline.has_routines).unwrap_or("utf8mb4").as_bytes();
         for name in self.outline.expected_databases.iter().chain(&self.initial_database) {
             sql.extend(filled("CREATE DATABASE IF NOT EXISTS {} CHARACTER SET {};\n", &[&backquoted(name), charset]));
         }
         self.outline.definers.iter().for_each(|account| self.add_definer(&mut sql, account));
         sql.extend(self.initial_database.iter().flat_map(|name| filled("USE {};\n", &[&backquoted(name)])));
 
-        let edits = self.outline.replication.iter().map(|position| (position.clone(), Edit::OMIT)).collect();
-        Script { preamble: sql, edits, epilogue: b"\n".to_vec() }
+        // An event would run at once, and could purge the old rows for which the backup is being restored.
+        let events = self.outline.events.iter().map(|position| (position.clone(), Edit::DisableEvent));
+        let replication = self.outline.replication.iter().map(|position| (position.clone(), Edit::OMIT));
+        let mut edits: Vec<_> = events.chain(replication).collect();
+        edits.sort_by_key(|(position, _)| position.start);
+
+        let mut epilogue = b"\n".to_vec();
+        if self.outline.databases.contains(&b"mysql"[..]) {
+            epilogue.extend(filled("{}\nFLUSH PRIVILEGES{}\n", &[&self.outline.delimiter, &self.outline.delimiter]));
+        }
+        Script { preamble: sql, edits, epilogue }
     }
 
     fn add_definer(&self, sql: &mut Vec<u8>, account: &Account) {

@@ -23,7 +23,14 @@ END $$;
 ";
 const REFUSE_USED_NAME: &str = "DO $veritar$ BEGIN
     IF EXISTS (SELECT FROM pg_database WHERE datname = {})
-    THEN RAISE 'the database already exists; give `veritar restore-script` another --database'; END IF;
+    THEN RAISE 'the database already exists; give `veritar restore-script` another --database'
+        USING HINT = 'If a failed restore has left it behind, drop it.'; END IF;
+END $veritar$;
+";
+/// pg_cron can only be created in the one database that its setting names.
+const REQUIRE_CRON_DATABASE: &str = "DO $veritar$ DECLARE wanted text := {}; BEGIN
+    IF current_setting('cron.database_name', true) IS DISTINCT FROM wanted
+    THEN RAISE 'the dump needs pg_cron; preload it, set cron.database_name to %, and restart', wanted; END IF;
 END $veritar$;
 ";
 const CREATE_TABLESPACE: &str = "SELECT {} WHERE (pg_stat_file({}, true)).isdir
@@ -94,6 +101,12 @@ impl<'o> PostgresPlan<'o> {
     pub(crate) fn script(&self, purpose: Purpose) -> Script {
         let mut preamble = b"\\set ON_ERROR_STOP on\n\\set AUTOCOMMIT on\n\\out /dev/null\n".to_vec();
         self.add_guards(&mut preamble);
+        if let Some(name) = &self.database
+            && purpose == Purpose::Restore
+            && self.outline.extensions.contains(&b"pg_cron"[..])
+        {
+            preamble.extend(filled(REQUIRE_CRON_DATABASE, &[&quoted_text(name)]));
+        }
         preamble.extend(include_bytes!("postgres.sql"));
         self.add_roles(&mut preamble);
         self.add_tablespaces(&mut preamble, purpose);

@@ -79,7 +79,10 @@ function size(bytes) {
 }
 
 function minute(time) {
-  return !Number.isFinite(time) ? "time unknown" : `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  if (!Number.isFinite(time)) return "time unknown";
+  // A name that states only the day gives exactly midnight.
+  const [day, clock] = new Date(time).toISOString().split("T");
+  return clock === "00:00:00.000Z" ? day : `${day} ${clock.slice(0, 5)} UTC`;
 }
 
 function duration(milliseconds) {
@@ -188,7 +191,11 @@ function findingsOf({ archive, name, verdict }) {
   const help = steps.join("; ") || "check the path, the disk and the permissions";
   const unread = { code: "", severity: verdict === "unreadable" ? "error" : "warning", message, why: "", help };
   const findings = message ? [unread] : (archive.findings ?? []);
-  return findings.map((finding) => ({ ...finding, archive, name }));
+  // A truncated layer also truncates everything inside it.
+  const isTruncation = (finding) => finding.severity === "error" && finding.code.endsWith("/truncated");
+  const cause = findings.find((finding) => isTruncation(finding) && finding.entry === undefined);
+  const isSymptom = (finding) => cause && finding !== cause && (isTruncation(finding) || finding.code === "rules/none-fit");
+  return findings.map((finding) => ({ ...finding, archive, name, isSymptom: isSymptom(finding) }));
 }
 
 const VERDICTS = ["not-ready", "fail", "unreadable", "undecided", "inconclusive", "ready", "pass"];
@@ -199,10 +206,17 @@ const SEVERITIES = ["error", "warning", "info"];
  * archives come last, and damage comes before broken rules.
  */
 function groupFindings(findings) {
-  const groups = groupBy(findings, (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
+  const groups = groupBy(findings.filter((finding) => !finding.isSymptom), (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
   const isInconclusive = (group) => group.findings.some((finding) => finding.archive?.verdict === "inconclusive");
   const rank = (group) => 4 * SEVERITIES.indexOf(group.severity) + 2 * Number(isInconclusive(group)) + Number(group.rule !== undefined);
   return [...groups.values()].map((same) => ({ ...same[0], findings: same })).sort((one, other) => rank(one) - rank(other));
+}
+
+/** The advice for a group of findings, with the name of the archive if they are all about one. */
+function helpOf({ help, findings }) {
+  const named = (finding) => report.archives.find(({ source }) => finding.message.includes(source.split("/").pop()));
+  const [source, ...others] = new Set(findings.map((finding) => (finding.archive ?? named(finding))?.source));
+  return others.length === 0 && /^[\w./][\w./+-]*$/.test(source ?? "") ? help.replaceAll(" ARCHIVE ", ` ${source} `) : help;
 }
 
 /** Longer lists would hide what matters; the table has all findings. */
@@ -233,7 +247,7 @@ function findingList(findings) {
       more > 0 && element("p", { class: "quiet" }, `and ${more.toLocaleString("en")} more in the table of all findings`),
       element("dl", {},
         group.why && [element("dt", {}, "Why it matters"), element("dd", {}, sentence(group.why))],
-        element("dt", {}, "What to do"), element("dd", {}, sentence(group.help))),
+        element("dt", {}, "What to do"), element("dd", {}, sentence(helpOf(group)))),
     );
   };
   const groups = groupFindings(findings);
@@ -402,8 +416,8 @@ function advice(allGroups) {
   const groups = allGroups.filter((group) => !group.isUncounted);
   const timesOf = (parts) => parts.map((part) => part.time).filter((time) => time !== undefined);
   const spare = groups.filter((group) => group.losses.length > 0 && timesOf(group.toRestore).length > 0).map((group) => element("li", {},
-    element("strong", {}, `Use the backups of ${minute(Math.max(...timesOf(group.toRestore)))}`),
-    `${group.title}. This loses ${group.losses.join("; ")}. `,
+    element("strong", {}, `${group.title}: use `, element("span", { class: "name" }, group.toRestore.map((each) => each.name).filter(Boolean).join(", "))),
+    `The backups are from ${minute(Math.max(...timesOf(group.toRestore)))}. This loses ${group.losses.join("; ")}. `,
     element("a", { href: `#steps-${groups.indexOf(group)}` }, "How to restore it")));
   const findings = groupFindings(groups.flatMap((group) => group.findings));
   const [errors, warnings] = ["error", "warning"].map((severity) => findings.filter((finding) => finding.severity === severity));
@@ -411,7 +425,7 @@ function advice(allGroups) {
   const step = (group) => element("li", {},
     // The message about a series begins with a file name, which must keep its spelling.
     element("strong", {}, (group.series === undefined ? sentence : prose)(group.findings[0].message)), archiveOf(group.findings[0]),
-    group.findings.length > 1 && ` (and ${group.findings.length - 1} more)`, element("div", {}, sentence(group.help)));
+    group.findings.length > 1 && ` (and ${group.findings.length - 1} more)`, element("div", {}, sentence(helpOf(group))));
   // One step is enough for an archive, because another copy of it will not have the same findings.
   const started = new Set();
   const withNewArchives = (group) => {

@@ -79,7 +79,7 @@ pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io
 
 impl CountsObject {
     fn of(counts: &DifferenceCounts) -> Self {
-        let DifferenceCounts { added, removed, moved, changed, same, undecided } = *counts;
+        let DifferenceCounts { added, removed, moved, changed, same, undecided, .. } = *counts;
         Self { added, removed, moved, changed, same, undecided }
     }
 }

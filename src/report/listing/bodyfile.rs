@@ -8,13 +8,20 @@ use std::io::{self, Write};
 
 use veritar_core::{Entry, EntryKind, known_size};
 
-use super::{ListedMemberResult, ListingLine, ListingWriter, has_file_content, permissions};
+use super::{ListedMemberResult, ListingExtras, ListingLine, ListingWriter, has_file_content, permissions};
 use crate::workflow_commands::listed_name;
 
 pub(super) struct BodyfileWriter;
 
 impl ListingWriter for BodyfileWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
+        self.line_with(entry, &ListingExtras::default())
+    }
+
+    fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
+        let entry = &extras.with_decoded_names(entry);
+        let [atime, ctime] = [extras.times.atime, extras.times.ctime].map(|time| time.unwrap_or_default().seconds);
+        let source = extras.source.map(|source| escape_field(source.as_bytes()) + "!").unwrap_or_default();
         let mut head = Vec::new();
         let mut name = escape_field(entry.path);
         match entry.kind {
@@ -26,7 +33,7 @@ impl ListingWriter for BodyfileWriter {
         // Writing to memory cannot fail.
         let _ = write!(
             head,
-            "|{name}|{}|{kind}/{kind}{permissions}|{}|{}|{}|0|{}|0|0",
+            "|{source}{name}|{}|{kind}/{kind}{permissions}|{}|{}|{}|{atime}|{}|{ctime}|0",
             entry.offset,
             entry.uid,
             entry.gid,

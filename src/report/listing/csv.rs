@@ -12,6 +12,8 @@ use veritar_core::{Condition, Entry, known_size};
 use super::{ArchiveFile, ListedMemberResult, ListingColumns, ListingExtras, ListingLine, ListingWriter, rfc3339};
 use crate::workflow_commands::listed_name;
 
+const NO_TIMES: &str = ",,";
+
 pub(super) struct CsvWriter {
     pub(super) columns: ListingColumns,
 }
@@ -36,11 +38,11 @@ impl CsvWriter {
         Ok(())
     }
 
-    fn end_row(&self, out: &mut dyn Write, condition: Option<Condition>) -> io::Result<()> {
+    fn end_row(&self, out: &mut dyn Write, condition: Option<Condition>, last_cells: &str) -> io::Result<()> {
         if self.columns.has_condition {
             write!(out, ",{}", condition.map_or("", Condition::as_str))?;
         }
-        out.write_all(b"\r\n")
+        write!(out, "{last_cells}\r\n")
     }
 
     /// Formats the optional cells for decoded names and file offsets. Each is preceded by a comma.
@@ -78,7 +80,8 @@ impl ListingWriter for CsvWriter {
         let names = if self.columns.has_charset { ",decoded_path,decoded_link,charset,charset_guessed" } else { "" };
         let file = if self.columns.has_file_offsets { ",volume,file_offset,file_offset_precision" } else { "" };
         let condition = if self.columns.has_condition { ",condition" } else { "" };
-        write!(out, ",salvage,anomalies{names}{file}{condition}\r\n")
+        let source = if self.columns.has_source { ",source" } else { "" };
+        write!(out, ",salvage,anomalies{names}{file}{condition},atime,ctime{source}\r\n")
     }
 
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
@@ -106,11 +109,14 @@ impl ListingWriter for CsvWriter {
             entry.offset,
             entry.archive.saturating_add(1)
         );
-        ListingLine { head, salvaged: entry.salvaged, ..ListingLine::default() }
+        ListingLine { head, last_cells: NO_TIMES.to_owned(), salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
     fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
-        ListingLine { tail: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
+        let times = [extras.times.atime, extras.times.ctime].map(|time| time.map(rfc3339).unwrap_or_default());
+        let cells = times.iter().map(String::as_str).chain(extras.source);
+        let last_cells = cells.map(|text| format!(",{}", cell(text.as_bytes()))).collect();
+        ListingLine { last_cells, tail: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
     }
 
     fn write(&self, out: &mut dyn Write, line: &ListingLine, result: &ListedMemberResult) -> io::Result<()> {
@@ -119,14 +125,14 @@ impl ListingWriter for CsvWriter {
         let salvage = line.salvage_status(result).unwrap_or_default();
         write!(out, ",{salvage},{}", result.anomalies.join(" "))?;
         out.write_all(&line.tail)?;
-        self.end_row(out, result.content())
+        self.end_row(out, result.content(), &line.last_cells)
     }
 
     fn archive_file(&self, out: &mut dyn Write, file: &ArchiveFile) -> io::Result<()> {
         write!(out, "{},archive-file,{},,,,,,,,,,,,", cell(file.source.as_bytes()), file.bytes)?;
         self.write_digests(out, &file.digests)?;
         write!(out, ",,{}", self.extra_cells(&ListingExtras::default()))?;
-        self.end_row(out, None)
+        self.end_row(out, None, &format!("{NO_TIMES}{}", if self.columns.has_source { "," } else { "" }))
     }
 }
 

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use crate::workflow_commands::listed_name;
 use serde::Serialize;
-use veritar_core::{Charset, Entry};
+use veritar_core::{Charset, Entry, OtherTimes};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 
 /// The optional columns of a table.
@@ -20,6 +20,8 @@ pub struct ListingColumns {
     pub has_file_offsets: bool,
     /// Whether there is a column for the condition of salvaged content.
     pub has_condition: bool,
+    /// Whether there is a column for the name of the archive.
+    pub has_source: bool,
 }
 
 impl From<HashAlgorithms> for ListingColumns {
@@ -35,6 +37,10 @@ pub struct ListingExtras<'a> {
     pub decoded: Option<DecodedNames>,
     /// The position of the member's header in the archive file.
     pub file: Option<FilePosition<'a>>,
+    /// The access time and the change time.
+    pub times: OtherTimes,
+    /// The name of the archive, in a listing of several.
+    pub source: Option<&'a str>,
 }
 
 impl ListingExtras<'_> {

@@ -37,6 +37,15 @@ impl ListingWriter for JsonlWriter {
             line.head.extend_from_slice(b",\"file\":");
             let _ = json::write_json(&mut line.head, position);
         }
+        for (name, time) in [("atime", extras.times.atime), ("ctime", extras.times.ctime)] {
+            if let Some(time) = time {
+                let _ = write!(line.head, ",\"{name}\":\"{}\"", rfc3339(time));
+            }
+        }
+        if let Some(source) = &extras.source {
+            line.head.extend_from_slice(b",\"source\":");
+            let _ = json::write_json(&mut line.head, source);
+        }
         line
     }
 

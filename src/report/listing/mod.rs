@@ -168,6 +168,8 @@ pub struct ListingLine {
     head: Vec<u8>,
     /// The text after the digests.
     tail: Vec<u8>,
+    /// The last cells of a row of CSV. They follow the optional columns, whose positions scripts rely on.
+    last_cells: String,
     /// See [`has_file_content`].
     has_file_content: bool,
     /// Whether the member was found after damage.

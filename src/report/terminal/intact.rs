@@ -137,6 +137,9 @@ pub fn checks_made(outcome: &Verification) -> Vec<String> {
     for comparison in outcome.compared.iter().filter(|comparison| comparison.agrees == Some(true)) {
         checks.push(compared_with(&comparison.with, &outcome.source));
     }
+    checks.extend(
+        (outcome.contents.required_paths > 0).then(|| counted(outcome.contents.required_paths, "required path")),
+    );
     checks.extend(outcome.layers.iter().filter_map(|layer| layer_check(layer, outcome)));
     if let Some(counts) = outcome.contents.counts.filter(|counts| counts.checked > 0) {
         checks.push(format!("format of {}", counted(counts.checked, "file")));
@@ -183,7 +186,8 @@ fn rule_sets(outcome: &Verification) -> Vec<String> {
 fn not_checked(outcome: &Verification) -> Vec<String> {
     let mut gaps = Vec::new();
     if rule_sets(outcome).is_empty() {
-        gaps.push("whether files are missing".to_owned());
+        let files = if outcome.contents.required_paths > 0 { "other files" } else { "files" };
+        gaps.push(format!("whether {files} are missing"));
     }
     gaps.extend(missing_checksums(outcome).map(str::to_owned));
     if let Some(counts) = outcome.contents.counts.filter(|counts| counts.not_checked > 0) {
@@ -208,7 +212,16 @@ fn not_included(outcome: &Verification) -> Option<Row> {
     let absent = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign);
     let names: Vec<String> = absent.map(|line| escaped(line.data.as_bytes()).to_string()).collect();
     // The names can contain commas.
-    (!names.is_empty()).then(|| Row::new("not included", &[names.join("; ")]))
+    // Whole names are left out, so that the row does not break off in one.
+    let row = |shown: usize| {
+        let more = (shown < names.len()).then(|| format!("{} more (see --verbose)", names.len() - shown));
+        Row::new("not included", &[names.iter().take(shown).cloned().chain(more).collect::<Vec<_>>().join("; ")])
+    };
+    (1..=names.len())
+        .rev()
+        .map(row)
+        .find(|row| row.lines(USUAL_WIDTH).len() <= 2)
+        .or_else(|| (!names.is_empty()).then(|| row(1)))
 }
 
 /// A label and its text.

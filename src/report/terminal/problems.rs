@@ -11,7 +11,7 @@
 use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short};
+use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, shell_quoted};
 use veritar_history::suggests_data_loss;
 use veritar_verify::{Outcome, Verdict};
 
@@ -64,7 +64,7 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result
             add_affected_member(&mut place, finding, &symptoms);
         }
         write_location(out, &place)?;
-        explanations.write_new(out, finding)?;
+        explanations.write_new(out, finding, &outcome.source)?;
     }
 
     let is_shown = |finding: &Finding| shown.iter().any(|other| std::ptr::eq(*other, finding));
@@ -125,11 +125,14 @@ fn add_affected_member(place: &mut String, cause: &Finding, symptoms: &[&Finding
 struct Explanations<'a>(Vec<&'a str>);
 
 impl<'a> Explanations<'a> {
-    fn write_new(&mut self, out: &mut dyn TextWriter, finding: &'a Finding) -> io::Result<()> {
+    fn write_new(&mut self, out: &mut dyn TextWriter, finding: &'a Finding, archive: &str) -> io::Result<()> {
         for (name, text) in [("why", finding.why()), ("fix", finding.fix())] {
             if text != NO_FIX && !self.0.contains(&text) {
                 self.0.push(text);
-                out.prose(&label(name), &escaped_message(text))?;
+                let is_plain_path = !archive.starts_with('-') && shell_quoted(archive) == archive;
+                let text =
+                    if is_plain_path { text.replace(" ARCHIVE ", &format!(" {archive} ")) } else { text.to_owned() };
+                out.prose(&label(name), &escaped_message(&text))?;
             }
         }
         Ok(())

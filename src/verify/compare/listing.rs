@@ -99,6 +99,9 @@ fn read_member(
 ) -> Result<ControlFlow<()>, String> {
     let Some(member) = parse_line(line)? else { return Ok(ControlFlow::Continue(())) };
 
+    if member.source.is_some() {
+        return Err("it is from a listing of several archives; write one listing for each archive".to_owned());
+    }
     let kind = EntryKind::from_word(&member.kind).ok_or_else(|| format!("unknown kind {:?}", member.kind))?;
     let mode = u32::from_str_radix(&member.mode, 8).map_err(|_| format!("invalid mode {:?}", member.mode))?;
     let mtime = parse_time(&member.mtime).ok_or_else(|| format!("invalid mtime {:?}", member.mtime))?;

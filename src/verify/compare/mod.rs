@@ -216,7 +216,7 @@ impl Record {
             }
             RecordContent::Unreadable(reason) => RecordResult {
                 agrees: None,
-                meaning: "cannot be read",
+                meaning: "it has no digest that veritar can use",
                 findings: vec![self.unreadable_finding(reason)],
             },
         };

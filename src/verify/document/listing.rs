@@ -36,6 +36,9 @@ pub struct MemberLine<'a> {
     /// The writer appends the digests itself, because they are known only after the content has been read.
     #[serde(default, skip_serializing)]
     pub(crate) digests: BTreeMap<String, String>,
+    /// The name of the archive, in a listing of several.
+    #[serde(default, skip_serializing)]
+    pub(crate) source: Option<String>,
 }
 
 impl<'a> MemberLine<'a> {
@@ -62,6 +65,7 @@ impl<'a> MemberLine<'a> {
             offset: entry.offset,
             archive: (entry.archive > 0).then(|| entry.archive.saturating_add(1)),
             digests: BTreeMap::new(),
+            source: None,
         }
     }
 }

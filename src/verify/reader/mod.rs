@@ -553,6 +553,10 @@ struct FindingCollector<'a> {
 }
 
 impl Sink for FindingCollector<'_> {
+    fn other_times(&mut self, times: veritar_core::OtherTimes) {
+        self.sink.other_times(times);
+    }
+
     fn tar_type(&mut self, tar_type: u8) {
         self.sink.tar_type(tar_type);
     }

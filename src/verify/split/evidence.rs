@@ -207,6 +207,35 @@ fn is_separate_from(first: &Part, second: &Part, head: &Head) -> bool {
     has_own_padding || read_alone(&first.path, head) != Alone::EndsBetweenMembers
 }
 
+/// Whether `second` is an archive of its own, and not the volume that follows `first`. This reads all of `first`.
+pub fn are_separate_archives(first: &ArchivePath, second: &ArchivePath) -> bool {
+    if !first.can_be_read_again() || !second.can_be_read_again() {
+        return false;
+    }
+    let Ok(bytes) = second.read_up_to(to_u64(HEAD_BYTES)) else { return false };
+    let head = Head { kind: classify(FileName::new(b""), &bytes, ContentOrigin::Found), bytes };
+    if !head.begins_archive() && !second.file_name().is_some_and(crate::has_archive_suffix) {
+        return false;
+    }
+    let Ok(walked) = walk(without_sidecars(first), SkipAllSink, &without_hashing(), &mut KnownSecrets::default())
+    else {
+        return false;
+    };
+    let outcome = walked.settle().outcome;
+    let has_broken_layer = outcome.layers.iter().any(|layer| end_shown_by(&layer.findings) == Alone::Broken);
+    match end_shown_by(&outcome.findings) {
+        _ if has_broken_layer => head.begins_archive(),
+        Alone::Complete | Alone::Unknown => true,
+        Alone::EndsBetweenMembers => false,
+        // Volumes end at a block, and each can be compressed by itself.
+        Alone::Broken => {
+            head.begins_archive()
+                && outcome.layers.is_empty()
+                && (outcome.summary.is_none() || !outcome.bytes.is_multiple_of(512))
+        }
+    }
+}
+
 /// Whether a person may have chosen this size for a part.
 pub(super) fn is_round_size(bytes: u64) -> bool {
     ROUND_SIZES.iter().any(|unit| bytes.is_multiple_of(*unit))

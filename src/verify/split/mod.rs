@@ -19,6 +19,7 @@ use veritar_io::ArchivePath;
 
 use crate::search::is_named_like_record;
 use ends::{PartZero, end_like_dump, ends_like_tar, ends_with_newline, part_zero_of_tar};
+pub use evidence::are_separate_archives;
 use evidence::{Candidates, Head, has_chosen_sizes, is_round_size, short_inner_part};
 use names::{PartName, Style};
 

@@ -32,6 +32,7 @@ use crate::outcome::{MemberCounts, Secrets};
 use crate::reader::ArchiveReader;
 use crate::registry::BlobLister;
 use crate::secret_members::SecretMembers;
+use crate::survey::Survey;
 use crate::verification::VerifyOptions;
 use contents::MemberPlace;
 
@@ -50,6 +51,7 @@ pub(crate) struct Verified {
     pub(crate) counts: ContentCounts,
     pub(crate) databases: DatabaseList,
     pub(crate) facts: FactCollector,
+    pub(crate) survey: Option<Box<Survey>>,
     pub(crate) purposes: MemberPurposes,
     /// Whether any file has content that is worth restoring.
     pub(crate) has_data: bool,
@@ -91,6 +93,7 @@ pub(crate) struct Verifier<'s> {
     counts: ContentCounts,
     databases: DatabaseList,
     facts: FactCollector,
+    pub(crate) survey: Option<Box<Survey>>,
     purposes: MemberPurposes,
     has_data: bool,
     has_encrypted_members: bool,
@@ -188,6 +191,7 @@ impl<'s> Verifier<'s> {
             single_file: reader.single_file(),
             counts: ContentCounts::default(),
             databases: DatabaseList::default(),
+            survey: None,
             facts: FactCollector::new(is_single_file),
             purposes: MemberPurposes::default(),
             has_data: false,
@@ -254,6 +258,7 @@ impl<'s> Verifier<'s> {
             counts: self.counts,
             databases: self.databases,
             facts: self.facts,
+            survey: self.survey,
             purposes: self.purposes,
             has_data: self.has_data,
             has_encrypted_members: self.has_encrypted_members,
@@ -428,6 +433,9 @@ impl Sink for Verifier<'_> {
         self.limits.budget().begin_member(entry.offset, entry.kind != EntryKind::Sparse);
         self.evaluator.entry(entry);
         self.facts.census.add_entry(entry);
+        if let Some(survey) = &mut self.survey {
+            survey.entry(entry);
+        }
         self.inventory.count(entry);
         self.is_size_unknown = entry.size == UNKNOWN_SIZE;
         let size = entry.content_bytes();
@@ -484,6 +492,9 @@ impl Sink for Verifier<'_> {
             self.inventory.content_bytes = self.inventory.content_bytes.saturating_add(to_u64(chunk.bytes.len()));
         }
         self.secret_members.data(&chunk.bytes);
+        if let Some(survey) = &mut self.survey {
+            survey.data(&chunk.bytes);
+        }
         self.probes.data(&chunk.bytes);
         if let (Waiting::EarlyFile, Some(file)) = (self.current.waiting, self.early_files.back_mut()) {
             file.update(&chunk.bytes);
@@ -501,6 +512,9 @@ impl Sink for Verifier<'_> {
                 self.hasher.hole(bytes);
             }
             self.secret_members.hole(bytes);
+            if let Some(survey) = &mut self.survey {
+                survey.hole(bytes);
+            }
             self.probes.hole(bytes);
             self.content_check.hole(bytes);
         }
@@ -529,6 +543,9 @@ impl Sink for Verifier<'_> {
             self.hasher.end(is_complete);
         }
         self.secret_members.end();
+        if let Some(survey) = &mut self.survey {
+            survey.end();
+        }
         self.end_content_check(is_complete);
         if let Some(blobs) = &mut self.blobs {
             blobs.end(is_complete);

@@ -28,3 +28,5 @@ mod reading_options;
 mod rules_drafts;
 mod help;
 mod short_reports;
+mod first_steps;
+mod shelf;

@@ -98,6 +98,25 @@ fn mariadb_dumps_that_lose_data_fail() {
 }
 
 #[test]
+fn restored_events_are_disabled_and_restored_accounts_can_log_in() {
+    if !can_run("restored_events_are_disabled_and_restored_accounts_can_log_in", "mariadb-install-db") {
+        return;
+    }
+    let out = Shell::new("").ok(&format!(
+        r#"{MARIADB}
+        mariadb shop -e "create user app@localhost identified by 'x'; create event tidy on schedule every 1 day do delete from goods"
+        mariadb-dump -E shop > a.sql; sed 's/ ENABLE DO/ DO/' a.sql > b.sql; mariadb-dump -A > all.sql
+        for name in a b; do veritar restore-script $name.sql --database $name 2> log | mariadb; grep -q disabled log; done
+        mariadb -Ne 'select status from information_schema.events order by event_schema'
+        mariadb shop -e "alter event tidy do execute immediate 'delete from shop.goods'"; mariadb-dump -E shop > c.sql
+        veritar restore-script c.sql --database c | mariadb 2> log || grep -o 'overwrite the database a' log
+        mariadb -e 'drop database a; drop database b; drop database shop; drop user app@localhost'
+        veritar restore-script all.sql | mariadb; mariadb -uapp -px -Ne 'select current_user()'"#
+    ));
+    assert_eq!(out, "DISABLED\nDISABLED\nENABLED\noverwrite the database a\napp@localhost\n");
+}
+
+#[test]
 fn sqlite_dumps_pass_only_if_sqlite_loads_them() {
     if !can_run("sqlite_dumps_pass_only_if_sqlite_loads_them", "sqlite3") {
         return;

@@ -402,6 +402,11 @@ impl Parser {
         }
     }
 
+    /// Takes the times from the pax header that was just read.
+    pub(crate) fn take_other_times(&mut self) -> Option<veritar_core::OtherTimes> {
+        self.extensions.local.other_times.take()
+    }
+
     // Payload
 
     fn begin_payload(&mut self, header: RawHeader<'_>, layout: &PayloadLayout) {

@@ -42,6 +42,7 @@ impl ZipWalk<'_> {
         // A damaged directory must not spoil a member whose own descriptor confirms it.
         let announced = header.sums.or(central.filter(|_| !self.options.salvage).map(|central| central.sums));
         let metadata = Metadata::new(&header.common, central);
+        self.sink.other_times(metadata.other_times);
         let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
 
         let data = self.read_data(&header, announced, &mut delivery)?;

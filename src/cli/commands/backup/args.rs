@@ -12,6 +12,7 @@ use veritar_verify::Percent;
 use super::all::AllArgs;
 use super::command::CommandArgs;
 use super::dtr::DtrArgs;
+use super::file_backup::FilesArgs;
 use super::images::ImagesArgs;
 use super::msr::MsrArgs;
 use super::notify::NotifyArgs;
@@ -24,8 +25,7 @@ use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = r"Examples:
   # Back up a directory
-  veritar backup command --name site --path /srv/site --to /backups \
-    --passphrase-file pass
+  veritar backup files /srv/site --to /backups --passphrase-file pass
 
   # Run all backups of a plan
   veritar backup all --plan backups.toml";
@@ -58,6 +58,12 @@ pub(super) enum BackupCommand {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ProductCommand {
+    /// Back up files and directories
+    ///
+    /// veritar packs them into a tar, compresses it with zstd, encrypts it and verifies it. It takes a consistent copy
+    /// of each SQLite database. Dump other databases with `veritar backup command`.
+    #[command(mut_arg("name", FilesArgs::name), mut_arg("compress", |option| option.default_value("zstd")))]
+    Files(FilesArgs),
     /// Back up the Swarm state of a manager (stops its engine)
     ///
     /// veritar stops the Docker engine, packs the Swarm directory, and starts the engine again.
@@ -255,7 +261,7 @@ impl ProductCommand {
             Self::Dtr(_) => "dtr",
             Self::Msr(_) => "msr",
             Self::Images(_) => "images",
-            Self::Command(_) => "command",
+            Self::Command(_) | Self::Files(_) => "command",
         }
     }
 
@@ -268,6 +274,7 @@ impl ProductCommand {
             Self::Msr(args) => &args.common,
             Self::Images(args) => &args.common,
             Self::Command(args) => &args.common,
+            Self::Files(args) => &args.common,
         }
     }
 }

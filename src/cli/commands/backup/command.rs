@@ -39,6 +39,8 @@ pub(super) struct CommandArgs {
     /// backup.
     #[arg(long, value_name = "PATH")]
     path: Option<PathBuf>,
+    #[command(flatten)]
+    excluded: super::file_backup::ExcludeArgs,
     /// The command as a single string, for plan files
     ///
     /// You can quote arguments as in a shell. However, veritar runs the command without a shell, so pipes and variables
@@ -48,7 +50,7 @@ pub(super) struct CommandArgs {
     run: Option<String>,
     /// File extension of the archive, such as sql
     ///
-    /// If --path is a file, the default is the extension of that file. If --path is a directory, the default is tar.
+    /// If --path is an archive, a dump or a database, the default is its extension. Anything else is packed into a tar.
     #[arg(long, value_name = "SUFFIX")]
     #[arg(hide_short_help = true)]
     suffix: Option<String>,
@@ -98,6 +100,12 @@ impl CommandArgs {
                     .to_owned(),
             ));
         }
+        let selection = self.excluded.selection()?;
+        if self.path.is_none() && !(selection.absolute.is_empty() && selection.relative.is_empty()) {
+            return Err(CliError::Usage(
+                "--exclude needs --path; put the options of the command after `--`".to_owned(),
+            ));
+        }
         let input = self.stdin_file.as_ref().map(|path| secrets::whole_secret("input file", path)).transpose()?;
         let command = command.map(|command| {
             let command = command.with_watchdog().stall_timeout(Duration::from_secs(self.stall_timeout.into()));
@@ -106,13 +114,16 @@ impl CommandArgs {
                 None => command,
             }
         });
-        Ok(Box::new(CommandBackup::new(CommandOptions {
-            name: self.common.name.clone().unwrap_or_default(),
-            command,
-            path: self.path.clone(),
-            suffix: self.suffix.clone(),
-            target: Some(self.common.to.clone()),
-        })))
+        Ok(Box::new(
+            CommandBackup::new(CommandOptions {
+                name: self.common.name.clone().unwrap_or_default(),
+                command,
+                path: self.path.clone(),
+                suffix: self.suffix.clone(),
+                target: Some(self.common.to.clone()),
+            })
+            .selecting(selection),
+        ))
     }
 }
 

@@ -7,6 +7,7 @@ mod all;
 pub(crate) mod args;
 mod brief;
 mod command;
+mod file_backup;
 mod images;
 mod kubernetes;
 mod msr;
@@ -128,6 +129,10 @@ fn report_refusal(command: &ProductCommand, notifier: &Notifier, error: &CliErro
         let mut receipt = receipt_of_refusal(command.product_name(), &BackupError::Usage(error.message()));
         if let (ProductCommand::Command(_), Some(name)) = (command, &common.name) {
             receipt.family = command_series(name);
+        } else if let ProductCommand::Files(args) = command
+            && let Ok(product) = args.product()
+        {
+            receipt.family = product.series();
         }
         if let Some(series) = common.series() {
             receipt.set_named_series(series);
@@ -160,10 +165,11 @@ impl PreparedBackup {
             ProductCommand::Msr(args) => args.product(),
             ProductCommand::Images(args) => args.product(),
             ProductCommand::Command(args) => args.product()?,
+            ProductCommand::Files(args) => Box::new(args.product()?),
         };
         let mut options = backup_options(common, product.name(), &secrets)?;
         let mut warnings = Vec::new();
-        if let ProductCommand::Command(_) = command {
+        if let ProductCommand::Command(_) | ProductCommand::Files(_) = command {
             command::adapt(&mut options);
         } else if options.name.take_if(|name| name.is_empty()).is_some() {
             warnings.push("--archive-name is empty, so the archive gets its default name".to_owned());
@@ -348,9 +354,19 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
 }
 
 fn read_certificate(path: &Path) -> Result<CertificateFile, CliError> {
+    const NO_AGE: &str =
+        "--recipient needs an OpenPGP key from `gpg --export`; veritar reads age, but does not write it";
+
+    if path.to_string_lossy().starts_with("age1") && !path.exists() {
+        return Err(CliError::Usage(NO_AGE.to_owned()));
+    }
     let bytes = files::read_key(path, options::CERTIFICATE_BYTES)
         .map(|bytes| bytes.to_vec())
         .map_err(|error| CliError::Usage(format!("failed to read certificate {}: {error}", escaped_path(path))))?;
+    if bytes.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"age1") || line.starts_with(b"AGE-SECRET-KEY-"))
+    {
+        return Err(CliError::Usage(NO_AGE.to_owned()));
+    }
     Ok(CertificateFile { name: path.to_string_lossy().into_owned(), bytes })
 }
 

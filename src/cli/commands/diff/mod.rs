@@ -4,10 +4,12 @@ mod directory;
 mod patterns;
 mod since;
 
+use std::cell::RefCell;
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
@@ -16,7 +18,7 @@ use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
     Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
-    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, TooManyMembers,
+    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, TooManyMembers, WithUnchanged,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -133,7 +135,8 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     }
     let filter = PathFilter::new(&args.only, &args.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
-    let mut reader = SideReader { args, options, secrets, exit: Exit::Pass, last_read: ReadFacts::default() };
+    let mut reader =
+        SideReader { args, options, secrets, exit: Exit::Pass, last_read: ReadFacts::default(), unchanged_to: None };
     if let Some((archive, directory)) = archive_and_directory {
         return directory::run(reader, archive, directory, &filter);
     }
@@ -159,13 +162,15 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
         return show(Compared::Content(old, new), reader.exit);
     }
 
-    let mut comparison = MemberComparison::new(ignored, reader.options.limits.compared_bytes);
-    let is_read = reader.members(old, |member| comparison.add_old(member))?
-        && reader.members(new, |member| comparison.add_new(member))?;
-    if !is_read {
+    let comparison = Rc::new(RefCell::new(MemberComparison::new(ignored, reader.options.limits.compared_bytes)));
+    if !reader.members(old, |member| comparison.borrow_mut().add_old(member))? {
         return Ok(reader.exit);
     }
-    let differences = comparison.finish(&filter);
+    reader.unchanged_to = Some(Rc::clone(&comparison));
+    if !reader.members(new, |member| comparison.borrow_mut().add_new(member))? {
+        return Ok(reader.exit);
+    }
+    let differences = comparison.take().finish(&filter);
     show(Compared::Members(&differences), reader.exit)
 }
 
@@ -280,6 +285,8 @@ struct SideReader<'a> {
     exit: Exit,
     /// The facts about the archive that was read last. A listing leaves them unchanged.
     last_read: ReadFacts,
+    /// Receives the files that an incremental archive only lists.
+    unchanged_to: Option<Rc<RefCell<MemberComparison>>>,
 }
 
 /// The facts about an archive file that a comparison with a directory needs.
@@ -386,8 +393,12 @@ impl SideReader<'_> {
         let options = ReadOptions { progress: Arc::<Progress>::default(), ..self.options.clone() };
         let _bar = Bar::start(self.args.reading.effort.shows_progress(), &name, &BatchProgress::of(&options.progress));
         let inside = options::inside(&self.args.reading);
-        let new_sink = |_: &_| MemberDigester::new(&options, select, receive);
-        let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
+        let add_unchanged =
+            |path: &[u8]| self.unchanged_to.iter().for_each(|comparison| comparison.borrow_mut().add_unchanged(path));
+        let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(&options, select, receive), &add_unchanged);
+        let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
+            all.sink.finish().map_err(|error| Error::from(error).into())
+        };
         let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
         let inspected = reading.report(ArchiveCount::Several)?;
         self.last_read = inspected.archive.as_ref().map(|archive| ReadFacts::of(&archive.outcome)).unwrap_or_default();

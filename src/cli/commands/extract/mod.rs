@@ -33,6 +33,7 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
+use crate::cli::terminal::url_secrets::without_url_secrets;
 use result::Finished;
 
 /// The steps of a repair are announced only for archives above this size, or of unknown size.
@@ -234,7 +235,7 @@ impl ExtractArgs {
     }
 }
 
-pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliError> {
     let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
     args.check(&files)?;
     let mut options = args.options()?;
@@ -267,7 +268,7 @@ pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
     let finished = match (result, signals.received()) {
         (Ok(finished), _) => finished,
         (Err(_), Some(signal)) => return Ok(cleanup::report_signal(signal)),
-        (Err(error), None) => Finished::of_error(error)?,
+        (Err(error), None) => Finished::of_error(error, &with_new_target(typed, &args.to))?,
     };
     let shown = match args.format {
         ReportFormat::Text => text::write(&mut output::text(), args, &finished),
@@ -284,6 +285,25 @@ pub(crate) fn run(args: &ExtractArgs) -> Result<Exit, CliError> {
     }
     shown.map_err(|error| CliError::output(&error))?;
     Ok(finished.exit())
+}
+
+/// Returns the typed command with a target that does not exist yet.
+fn with_new_target(typed: &[OsString], target: &Path) -> String {
+    let parent = if target.is_dir() { target } else { ".".as_ref() };
+    let mut names = std::iter::once("restored".to_owned())
+        .chain((2..).map(|number| format!("restored-{number}")))
+        .map(|name| parent.join(name));
+    let new = names.find(|path| path.symlink_metadata().is_err()).unwrap_or_default();
+    let mut command = "veritar".to_owned();
+    for [before, word] in typed.array_windows() {
+        let word = match word.to_string_lossy() {
+            _ if before == "--to" || before == "-C" => new.to_string_lossy().into_owned(),
+            word if word.starts_with("--to=") => format!("--to={}", new.display()),
+            word => without_url_secrets(&word),
+        };
+        command = format!("{command} {}", veritar_core::shell_quoted(&word));
+    }
+    escaped_message(&command)
 }
 
 fn extract_intact(

@@ -52,10 +52,12 @@ impl Finished {
     }
 
     /// Converts an error. A usage error is returned instead, because it gets no report.
-    pub(super) fn of_error(error: ExtractError) -> Result<Self, CliError> {
+    pub(super) fn of_error(error: ExtractError, other_command: &str) -> Result<Self, CliError> {
         let (exit, message) = match error {
             ExtractError::Target { .. } => {
-                return Err(CliError::Usage(format!("{error}; give a new or empty directory with --to")));
+                return Err(CliError::Usage(format!(
+                    "{error}; give a new or empty directory with --to, as in `{other_command}`"
+                )));
             }
             ExtractError::Read(error) => match CliError::from(error) {
                 usage @ CliError::Usage(_) => return Err(usage),

@@ -7,6 +7,7 @@ use veritar_audit::in_series;
 use veritar_history::Grouping;
 use veritar_io::ArchivePath;
 use veritar_report::FoundMember;
+use veritar_verify::Hit;
 
 use super::member_search::ArchiveMembers;
 
@@ -21,7 +22,8 @@ pub(super) struct SearchedArchive {
 /// The archive that follows another one in its series.
 pub(super) struct Successor {
     name: String,
-    is_intact: bool,
+    proves_absence: bool,
+    unchanged: BTreeSet<Vec<u8>>,
 }
 
 /// Sorts the archives from the oldest to the newest. Returns the next archive of its series for the name of each.
@@ -42,8 +44,13 @@ pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping
             ages.insert(member.archive, (time, position, member.archive.modified()));
         }
         for [member, next] in series.array_windows() {
-            let is_intact = by_path.get(next.archive).is_some_and(|next| next.is_intact);
-            successors.insert(member.archive.name(), Successor { name: next.archive.name(), is_intact });
+            let Some(SearchedArchive { path, found, is_intact }) = by_path.get(next.archive) else { continue };
+            let successor = Successor {
+                name: path.name(),
+                proves_absence: *is_intact && !found.may_have_others,
+                unchanged: found.unchanged.clone(),
+            };
+            successors.insert(member.archive.name(), successor);
         }
     }
     archives.sort_by_key(|archive| ages.get(&archive.path).copied());
@@ -63,10 +70,10 @@ fn sorted_members(archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
     let mut members = Vec::new();
     for SearchedArchive { path, found, .. } in archives {
         let archive = path.name();
-        for (member, decoded) in found.members {
-            let is_listed_without_digest = found.is_listing && !member.is_comparable();
+        for (Hit { member, line, .. }, decoded) in found.members {
+            let lacks_digest = (found.is_listing || line.is_some()) && !member.is_comparable();
             let archive = archive.clone();
-            members.push(FoundMember { archive, member, decoded, is_listed_without_digest, removed_in: None });
+            members.push(FoundMember { archive, member, line, decoded, lacks_digest, removed_in: None });
         }
     }
     // The sort is stable, so members with the same path stay in the order of their archives.
@@ -90,6 +97,8 @@ fn mark_removals(versions: &mut [FoundMember], successors: &BTreeMap<String, Suc
         let later = std::iter::successors(successors.get(&version.archive), |next| successors.get(&next.name));
         // Different paths can have the same printable name, so the chain is limited in case it forms a loop.
         let mut lacking = later.take(successors.len()).take_while(|next| !containing.contains(&next.name));
-        version.removed_in = lacking.find(|next| next.is_intact).map(|next| next.name.clone());
+        version.removed_in = lacking
+            .find(|next| next.proves_absence && !next.unchanged.contains(&*version.member.path))
+            .map(|next| next.name.clone());
     }
 }

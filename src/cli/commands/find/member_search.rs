@@ -1,14 +1,17 @@
 //! Finds the matching members in one archive or saved listing.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use veritar_core::{Charset, CharsetGuesser, Entry, normalized};
+use veritar_archive::{ExpectedContent, FileName};
+use veritar_core::{Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SecretProvider as _, normalized};
 use veritar_io::ArchivePath;
 use veritar_report::DecodedNames;
 use veritar_verify::{
-    Archive, ComparedMember, Digests, Error, MemberDigester, NamePattern, Progress, ReadOptions, has_archive_suffix,
+    Archive, ComparedMember, DeepSearch, Digests, Error, Hit, MemberDigester, Progress, Query, ReadOptions,
+    WithUnchanged, has_archive_suffix,
 };
 
 use super::suggestion::{Suggestion, WiderPatterns};
@@ -24,7 +27,7 @@ const MEMBER_BYTES: u64 = 256;
 
 /// The pattern to look for, and the options for reading the archives.
 pub(super) struct MemberSearch {
-    pub(super) filter: NamePattern,
+    pub(super) query: Arc<Query>,
     pub(super) wider_patterns: WiderPatterns,
     pub(super) names: CharsetArgs,
     pub(super) inside: Vec<Vec<u8>>,
@@ -38,7 +41,15 @@ type MatchedMember = (ComparedMember<'static>, Option<Box<DecodedNames>>);
 /// The matching members of one archive or listing.
 #[derive(Default)]
 pub(super) struct ArchiveMembers {
-    pub(super) members: Vec<MatchedMember>,
+    pub(super) members: Vec<(Hit, Option<Box<DecodedNames>>)>,
+    /// The matching files that an incremental archive only lists.
+    pub(super) unchanged: BTreeSet<Vec<u8>>,
+    /// Whether a path that was not found may still be in the backup.
+    pub(super) may_have_others: bool,
+    /// The number of inner archives and compressed members that were not opened.
+    pub(super) unopened: u64,
+    /// Describes what could not be searched.
+    pub(super) gaps: Vec<String>,
     pub(super) is_listing: bool,
     pub(super) charset: Option<Charset>,
     /// The modification time of the newest member, matching or not, in seconds since 1970.
@@ -85,23 +96,82 @@ impl MemberSearch {
         let open_again = || inspect::with_signatures(path, options);
         let charset = self.names.resolve(open_again, &self.inside, options, &mut &self.secrets)?;
 
+        if self.query.is_deep() {
+            return self.in_depth(archive, charset, options);
+        }
         let found = RefCell::new(ArchiveMembers { charset, ..ArchiveMembers::default() });
         let select = |entry: &Entry<'_>| self.select(entry, &mut found.borrow_mut());
         let receive = |member, digests| {
             found.borrow_mut().add(member, digests, options.limits.compared_bytes);
             ControlFlow::Continue(())
         };
-        let new_sink = |_: &_| MemberDigester::new(options, select, receive);
-        let finish = |sink: MemberDigester<_, _, _>| sink.finish().map_err(|error| Error::from(error).into());
+        let add_unchanged = |path: &[u8]| {
+            let mut found = found.borrow_mut();
+            let decoded = charset.and_then(|charset| charset.decode(path));
+            let matches =
+                self.query.name.matches(path) || decoded.is_some_and(|path| self.query.name.matches(path.as_bytes()));
+            if matches && found.charge(MEMBER_BYTES + path.len() as u64, options.limits.compared_bytes) {
+                found.unchanged.insert(path.to_vec());
+            }
+        };
+        let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(options, select, receive), &add_unchanged);
+        let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
+            all.sink.finish().map_err(|error| Error::from(error).into())
+        };
         let reading = inspect::read(archive, &self.inside, options, &mut &self.secrets, new_sink, finish)?;
         Ok((reading, found.into_inner()))
+    }
+
+    fn in_depth(
+        &self,
+        archive: Archive,
+        charset: Option<Charset>,
+        options: &ReadOptions,
+    ) -> Result<(Unreported<()>, ArchiveMembers), CliError> {
+        let mut found = ArchiveMembers { charset, may_have_others: true, ..ArchiveMembers::default() };
+        let new_sink = |_: &_| {
+            // Without a secret, an encrypted member is reported as not searched.
+            let mut secrets = KnownSecrets::default();
+            if self.query.is_nested {
+                secrets.passphrases = (&self.secrets).passphrases().unwrap_or_default();
+                secrets.secret_keys = (&self.secrets).secret_keys().unwrap_or_default();
+            }
+            DeepSearch::new(Arc::clone(&self.query), charset, options, secrets)
+        };
+        let finish = |search: DeepSearch| {
+            let results = search.finish();
+            let further_gaps = results.gap_count.saturating_sub(results.gaps.len() as u64);
+            found.charge(results.bytes, options.limits.compared_bytes);
+            (found.newest, found.unopened, found.gaps) = (results.newest, results.unopened, results.gaps);
+            found.gaps.extend((further_gaps > 0).then(|| format!("{further_gaps} more of its members")));
+            for hit in results.hits {
+                let decoded = charset
+                    .and_then(|charset| DecodedNames::of(&Entry::new(&hit.member.path, hit.member.kind), charset));
+                found.members.push((hit, decoded.map(Box::new)));
+            }
+            Ok(())
+        };
+        let reading = inspect::read(archive, &self.inside, options, &mut &self.secrets, new_sink, finish)?;
+        Ok((reading, found))
     }
 
     fn in_listing(&self, path: &ArchivePath, listing: SavedListing) -> Result<ArchiveMembers, CliError> {
         let charset = self.names.resolve_with(|guesser| add_listed_names(guesser, path))?;
         let mut found = ArchiveMembers { charset, is_listing: true, ..ArchiveMembers::default() };
+        if self.query.content.is_some() || self.query.is_nested {
+            found.gaps.push("the content of its members, because it is only a listing".to_owned());
+        }
+        let wanted = self.query.digest.as_ref();
         listing.read(|entry, digests| {
-            if let Some(member) = self.select(entry, &mut found) {
+            // A listing does not name the unchanged files that such a directory of an incremental archive has.
+            found.may_have_others |=
+                self.query.is_deep() || (entry.kind == EntryKind::Directory && entry.stored_size > 0);
+            let lacks_digest = wanted.is_some_and(|wanted| wanted.algorithm != "sha256" || digests.sha256.is_none());
+            if lacks_digest && entry.kind.is_file() && entry.size > 0 && found.gaps.is_empty() {
+                found.gaps.push("its files, because a listing can only be searched by the SHA-256 in it".to_owned());
+            }
+            let is_wanted = self.query.content.is_none() && wanted.is_none_or(|wanted| wanted.is_in(digests.named()));
+            if let Some(member) = self.select(entry, &mut found).filter(|_| is_wanted) {
                 found.add(member, Some(digests), self.options.limits.compared_bytes);
             }
             ControlFlow::Continue(())
@@ -118,9 +188,11 @@ impl MemberSearch {
         }
 
         let path = normalized(entry.path);
+        let name = FileName::new(&path);
+        found.unopened += u64::from(entry.kind.is_file() && name.promise() == ExpectedContent::Archive);
         let decoded = found.charset.and_then(|charset| charset.decode(&path));
         let decoded = decoded.as_ref().map(String::as_bytes);
-        let matches = self.filter.matches(&path) || decoded.is_some_and(|path| self.filter.matches(path));
+        let matches = self.query.name.matches(&path) || decoded.is_some_and(|path| self.query.name.matches(path));
         if !matches {
             if found.members.is_empty() {
                 self.wider_patterns.improve(&mut found.suggestion, decoded.unwrap_or(&path));
@@ -147,14 +219,16 @@ impl ArchiveMembers {
         // A decoded name takes up to three more bytes for each byte of the raw name.
         let factor = if names.is_some() { 4 } else { 1 };
         let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(factor);
-        let bytes = self.bytes.saturating_add(weight);
-        if bytes > max_bytes {
-            self.is_too_large = true;
-            return;
+        if self.charge(weight, max_bytes) {
+            let member = ComparedMember { sha256: digests.and_then(|digests| digests.sha256), ..member };
+            self.members.push((Hit { member, line: None, is_nested: false }, names));
         }
+    }
 
-        self.bytes = bytes;
-        let sha256 = digests.and_then(|digests| digests.sha256);
-        self.members.push((ComparedMember { sha256, ..member }, names));
+    /// Returns whether there is room for further `bytes`.
+    fn charge(&mut self, bytes: u64, max_bytes: u64) -> bool {
+        self.bytes = self.bytes.saturating_add(bytes);
+        self.is_too_large = self.bytes > max_bytes;
+        !self.is_too_large
     }
 }

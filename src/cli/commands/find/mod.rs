@@ -10,10 +10,12 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_core::{counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
-use veritar_verify::{NamePattern, Progress};
+use veritar_verify::{NamePattern, Progress, Query, WantedDigest, has_archive_suffix};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
@@ -37,8 +39,8 @@ Examples:
   # Search for a part of a name
   veritar find --ignore-case '*contract*' /srv/backups
 
-  # Search listings that `veritar list --format jsonl --hash sha256` wrote
-  veritar find app.yml listings/*.jsonl
+  # Search the text of all files, also in inner archives
+  veritar find --content 'invoice 20[0-9]+' --nested /srv/backups
 
 Exit codes: 0 a member was found, 1 no member was found or an archive is
 damaged, 2 usage error, 3 an archive could not be searched, 4 input or output
@@ -52,7 +54,7 @@ pub(crate) struct FindArgs {
     ///
     /// The wildcards are `*`, `?`, `[…]`, `{a,b}` and `**`, as in rule files. A pattern without a slash matches a name
     /// in any directory. A pattern must match the complete name. To search for a part of a name, write `*word*`. You
-    /// can copy names from the output of `veritar list`.
+    /// can copy names from the output of `veritar list`. With --content or --digest, you can leave the pattern out.
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
     /// Archives, saved listings or directories to search
@@ -60,13 +62,29 @@ pub(crate) struct FindArgs {
     /// A listing is the saved output of `veritar list --format jsonl --hash sha256`. `-` means standard input. veritar
     /// searches the archives in each directory and its subdirectories. If a directory contains no archives, veritar
     /// searches the listings there instead. Their names must end in `.jsonl`.
-    #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    #[arg(required_unless_present_any = ["content", "digest"], value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     #[command(flatten)]
     search: SearchArgs,
     /// Ignore the difference between upper and lower case
     #[arg(long, short)]
     ignore_case: bool,
+    /// Find files with a line that matches this regular expression
+    ///
+    /// The syntax is that of ripgrep. veritar shows the first matching line of each file.
+    #[arg(long, value_name = "REGEX", alias = "grep", allow_hyphen_values = true)]
+    content: Option<String>,
+    /// Find files with this SHA-256, SHA-1 or MD5
+    ///
+    /// For SHA-256, the first eight digits are enough.
+    #[arg(long, value_name = "HEX")]
+    digest: Option<WantedDigest>,
+    /// Also search inner archives and compressed members
+    #[arg(long)]
+    nested: bool,
+    /// Continue searching after damage
+    #[arg(long)]
+    salvage: bool,
     #[command(flatten)]
     names: CharsetArgs,
     /// Output format
@@ -85,15 +103,52 @@ enum FoundFormat {
     Jsonl,
 }
 
-pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
+impl FindArgs {
+    /// With `--content` or `--digest`, the first argument can already be a path.
+    fn take_path_from_pattern(&mut self) -> Result<(), CliError> {
+        let first = Path::new(&self.pattern);
+        let has_sibling = self
+            .archives
+            .first()
+            .and_then(ArchivePath::file)
+            .is_some_and(|next| next.is_file() && next.extension() == first.extension());
+        let is_archive = first.is_file() && (has_sibling || has_archive_suffix(&self.pattern.to_string_lossy()));
+        if (self.content.is_some() || self.digest.is_some())
+            && (self.archives.is_empty() || first.is_dir() || is_archive)
+        {
+            let path = path_parser().parse_ref(
+                &clap::Command::default(),
+                None,
+                &std::mem::replace(&mut self.pattern, "**".into()),
+            );
+            self.archives.insert(
+                0,
+                path.map_err(|_| CliError::Usage("the first argument is not a valid path or URL".to_owned()))?,
+            );
+        }
+        Ok(())
+    }
+
+    fn query(&self) -> Result<Query, CliError> {
+        let name = NamePattern::new(self.pattern.as_encoded_bytes(), self.ignore_case)
+            .map_err(|invalid| CliError::Usage(invalid.to_string()))?;
+        let content = self.content.as_ref().map(|typed| Query::expression(typed, self.ignore_case)).transpose();
+        let content = content.map_err(|invalid| CliError::Usage(format!("--content: {invalid}")))?;
+        Ok(Query { name, content, digest: self.digest.clone(), is_nested: self.nested })
+    }
+}
+
+pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
+    args.take_path_from_pattern()?;
     options::check_archives(&args.archives)?;
-    let filter = NamePattern::new(args.pattern.as_encoded_bytes(), args.ignore_case);
-    let filter = filter.map_err(|invalid| CliError::Usage(invalid.to_string()))?;
-    let options = options::read_options(&args.reading, "sha256", "none")?;
+    let query = Arc::new(args.query()?);
+    let mut options = options::read_options(&args.reading, "sha256", "none")?;
+    options.salvage = args.salvage;
     let max_bytes = options.limits.compared_bytes;
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     let mut exit = Exit::Pass;
-    let paths = archives(args, &mut exit)?;
+    let mut not_searched = Vec::new();
+    let paths = archives(args, &mut exit, &mut not_searched)?;
     // A missing file is not rejected here, because it gets a more specific error when it is opened.
     let is_missing = |path: &ArchivePath| !path.exists() && !path.is_standard_input();
     args.names.check(paths.iter().all(|path| path.can_be_read_again() || is_missing(path)))?;
@@ -103,7 +158,7 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     let inside = options::inside(&args.reading);
     let wider_patterns = WiderPatterns::new(&args.pattern.to_string_lossy(), args.ignore_case);
     let search = MemberSearch {
-        filter,
+        query,
         wider_patterns,
         names: args.names,
         inside,
@@ -139,8 +194,15 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
     let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
     let successors = put_in_order(&mut searched, &args.search.groups.grouping());
     let command = command_for_newest(args, &searched);
+    not_searched.extend(gaps_in(&searched, args));
+    if searched.iter().any(|archive| !archive.found.gaps.is_empty()) {
+        exit = inspect::worse(exit, Exit::Inconclusive);
+    }
     let found = history(searched, &successors);
-    write(args, &found, count, unread, command.as_deref())?;
+    write(args, &found, count, unread, &not_searched, command.as_deref())?;
+    for gap in not_searched.iter().filter(|_| !args.reading.effort.quiet || exit != Exit::Pass) {
+        output::print_note(&format!("not searched: {}", escaped_message(gap)));
+    }
     if let Some(suggestion) = suggestion
         && found.is_empty()
         && !args.reading.effort.quiet
@@ -148,6 +210,22 @@ pub(crate) fn run(args: &FindArgs) -> Result<Exit, CliError> {
         suggestion.print();
     }
     Ok(if found.is_empty() && exit == Exit::Pass { Exit::Fail } else { exit })
+}
+
+/// Describes the parts of the archives that were not searched.
+fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
+    let mut gaps = Vec::new();
+    for SearchedArchive { path, found, is_intact } in searched {
+        gaps.extend(found.gaps.iter().map(|gap| format!("in {path}, {gap}")));
+        if !is_intact && !args.salvage {
+            gaps.push(format!("the rest of {path}; after damage, try --salvage"));
+        }
+    }
+    let unopened: u64 = searched.iter().map(|archive| archive.found.unopened).sum();
+    if unopened > 0 {
+        gaps.push(format!("the inside of {}; add --nested", counted_as(unopened, "packed member", "packed members")));
+    }
+    gaps
 }
 
 /// Reports the problems of one archive or listing. Returns its exit code, and its members unless it could not be read
@@ -165,7 +243,7 @@ fn report(reading: Result<(Option<Unreported<()>>, ArchiveMembers), CliError>) -
 }
 
 /// Returns the archives and listings to search. Paths that cannot be searched are reported, and may worsen `exit`.
-fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliError> {
+fn archives(args: &FindArgs, exit: &mut Exit, not_searched: &mut Vec<String>) -> Result<Vec<ArchivePath>, CliError> {
     let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
     search::report_excluded(&found, &args.reading.effort);
     for (path, error) in &found.errors {
@@ -180,6 +258,12 @@ fn archives(args: &FindArgs, exit: &mut Exit) -> Result<Vec<ArchivePath>, CliErr
             *exit = inspect::worse(*exit, Exit::Inconclusive);
         }
         listings.extend(listings_here);
+    }
+    if let [first, ..] = found.other_files.as_slice()
+        && listings.is_empty()
+    {
+        let files = counted_as(found.other_files.len(), "file that is no backup", "files that are no backups");
+        not_searched.push(format!("{files}, such as {}", escaped_short(first.as_bytes())));
     }
     let (directories, archives): (Vec<ArchivePath>, _) =
         found.paths.into_iter().partition(|path| path.file().is_some_and(Path::is_dir));
@@ -207,7 +291,12 @@ fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<S
     let is_usable =
         |archive: &&SearchedArchive| archive.is_intact && !archive.found.is_listing && archive.path.can_be_read_again();
     searched.iter().rev().filter(is_usable).find_map(|archive| {
-        let files = archive.found.members.iter().map(|(member, _)| member).filter(|member| member.kind.is_file());
+        let files = archive
+            .found
+            .members
+            .iter()
+            .filter(|(hit, _)| !hit.is_nested && hit.member.kind.is_file())
+            .map(|(hit, _)| &hit.member);
         let newest = files.max_by_key(|member| member.mtime.seconds)?;
         Some(format!("{} {}", cat_command(&archive.path, &args.reading), quoted_member(&newest.path)))
     })
@@ -219,6 +308,7 @@ fn write(
     found: &[FoundMember],
     archives: usize,
     unread: usize,
+    not_searched: &[String],
     command: Option<&str>,
 ) -> Result<(), CliError> {
     let written = match args.format {
@@ -235,7 +325,7 @@ fn write(
         }
         FoundFormat::Json => {
             let mut out = output::buffered();
-            write_found_document(&mut out, found, archives, unread).and_then(|()| out.flush())
+            write_found_document(&mut out, found, archives, unread, not_searched).and_then(|()| out.flush())
         }
         FoundFormat::Jsonl => {
             let mut out = output::buffered();

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::ops::ControlFlow;
 
 use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
-use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, to_usize};
+use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, OtherTimes, to_usize};
 use veritar_io::{Chunk, zeros};
 use veritar_report::{DecodedNames, ListedMemberResult, ListingExtras, ListingLine, ListingWriter};
 use veritar_rule::{ExtractionCheck, FindingGroup};
@@ -38,6 +38,10 @@ pub(super) struct Lister {
     pub(super) legacy: Option<LegacyMemberHasher>,
     /// Whether lines have [`ListingExtras`], which come from `charset` and `locator`.
     pub(super) has_extras: bool,
+    pub(super) source: Option<String>,
+    /// Whether the format shows the `times` of the next member.
+    pub(super) shows_times: bool,
+    times: Option<OtherTimes>,
     pub(super) charset: Option<Charset>,
     pub(super) locator: Option<FileLocator>,
     /// Collects names for a hint about their character set.
@@ -104,6 +108,9 @@ impl Lister {
             hasher,
             legacy: None,
             has_extras: false,
+            source: None,
+            shows_times: false,
+            times: None,
             charset: None,
             locator: None,
             guesser: None,
@@ -184,12 +191,20 @@ impl Lister {
         if let Some(guesser) = &mut self.guesser {
             charset::add_names(guesser, entry);
         }
-        if !self.has_extras {
+        if !self.has_extras && self.times.is_none() {
             return self.format.line(entry);
         }
         let decoded = self.charset.and_then(|charset| DecodedNames::of(entry, charset));
         let file = self.locator.as_mut().map(|locator| locator.locate(entry.offset));
-        self.format.line_with(entry, &ListingExtras { decoded, file })
+        self.format.line_with(
+            entry,
+            &ListingExtras {
+                decoded,
+                file,
+                times: self.times.take().unwrap_or_default(),
+                source: self.source.as_deref(),
+            },
+        )
     }
 
     /// Waits for all members that are being hashed, and writes their lines.
@@ -205,6 +220,10 @@ impl Lister {
 }
 
 impl Sink for Lister {
+    fn other_times(&mut self, times: OtherTimes) {
+        self.times = self.shows_times.then_some(times);
+    }
+
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         if self.error.is_some() {
             return MemberAction::Stop;
@@ -223,6 +242,7 @@ impl Sink for Lister {
         self.members_in_archive += 1;
         self.is_selected = self.selection.select(entry.path, self.charset);
         if !self.is_selected {
+            self.times = None;
             return MemberAction::Skip;
         }
 

@@ -8,6 +8,7 @@ mod frames;
 mod layers;
 mod lister;
 mod selection;
+mod shelf;
 mod volumes;
 
 use std::ffi::OsString;
@@ -25,13 +26,13 @@ use veritar_verify::{
     ArchiveReader, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, assess_members,
 };
 
-use crate::cli::args::archive_path::file_parser;
+use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::values::listed_hashes;
 use crate::cli::args::{CharsetArgs, ReadArgs, given_records, options};
 use crate::cli::read::archive_files::{ArchiveFiles, FileDigests};
 use crate::cli::read::charset;
-use crate::cli::read::inspect::{self, Inspected, inspect};
+use crate::cli::read::inspect::{self, ArchiveCount, Inspected, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use file_offsets::FileLocator;
@@ -50,6 +51,9 @@ Examples:
   # List one directory and everything below it
   veritar list backup.tar.gz --only app/config
 
+  # List all archives in a directory for a spreadsheet
+  veritar list /backups --format csv > members.csv
+
   # Save a listing that `veritar diff` and `veritar find` can read
   veritar list backup.tar.gz --format jsonl --hash sha256 > backup.jsonl
 
@@ -59,8 +63,10 @@ member. The other codes are those of `veritar verify`.";
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
 pub(crate) struct List {
-    /// Archive to list, or `-` for standard input
-    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = file_parser())]
+    /// Archives or directories to list, or `-` for standard input
+    ///
+    /// A listing of several archives names the archive of each member. Its format can be text, csv, jsonl or bodyfile.
+    #[arg(value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archive: ArchivePath,
     /// List only matching members (repeatable)
     ///
@@ -150,6 +156,10 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
     let (hashes, legacy) = listed_hashes(args.hash.as_deref().unwrap_or(default_hash))?;
     let (file_hashes, file_legacy) = listed_hashes(args.archive_hash.as_deref().unwrap_or("none"))?;
     let selection = Selection::new(&args.only)?;
+    let digests = ListedDigests { members: (hashes, legacy), files: (file_hashes, file_legacy) };
+    if let Some(named) = args.volumes.as_separate_archives(&args.archive) {
+        return shelf::run(args, &named, selection, digests);
+    }
     let files = match args.volumes.check().and_then(|()| ArchiveFiles::new(&args.archive, &args.volumes)) {
         Ok(files) => files,
         Err(error) => {
@@ -164,34 +174,51 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
     if args.frames {
         return frames::run(args, &files);
     }
-    list_members(args, &files, selection, (hashes, legacy), (file_hashes, file_legacy))
+    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
+    let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, ArchiveCount::One)?;
+    let selection_exit = selection.report_unmatched();
+    // If the archive could not be read to its end, an unmatched pattern does not prove that the member is absent.
+    Ok(if exit == Exit::Pass { selection_exit } else { exit })
 }
 
-/// Lists the members. The last two arguments are the digests to compute for each member, and for each archive file.
-fn list_members(
-    args: &List,
-    files: &ArchiveFiles,
-    selection: Selection,
-    (hashes, legacy): (HashAlgorithms, LegacyAlgorithms),
-    (file_hashes, file_legacy): (HashAlgorithms, LegacyAlgorithms),
-) -> Result<Exit, CliError> {
-    let mut options =
-        ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
-    let format = listing_format(args.format);
-    let expected = given_records::listings(&args.listing)?;
-    let columns = ListingColumns {
+/// The digests to compute for each member, and for each archive file.
+#[derive(Clone, Copy)]
+struct ListedDigests {
+    members: (HashAlgorithms, LegacyAlgorithms),
+    files: (HashAlgorithms, LegacyAlgorithms),
+}
+
+fn columns(args: &List, digests: ListedDigests, count: ArchiveCount) -> ListingColumns {
+    let ListedDigests { members: (hashes, legacy), files: (file_hashes, file_legacy) } = digests;
+    ListingColumns {
         hashes: hashes | file_hashes,
         legacy: LegacyAlgorithms { md5: legacy.md5 || file_legacy.md5, sha1: legacy.sha1 || file_legacy.sha1 },
         has_charset: args.names.is_given(),
         has_file_offsets: args.file_offsets,
+        has_source: count == ArchiveCount::Several,
         has_condition: args.salvage,
-    };
+    }
+}
+
+/// Lists the members of one archive. The returned selection knows which patterns have matched.
+fn list_members(
+    args: &List,
+    files: &ArchiveFiles,
+    selection: Selection,
+    digests: ListedDigests,
+    secrets: &mut Secrets,
+    count: ArchiveCount,
+) -> Result<(Exit, Selection), CliError> {
+    let (hashes, legacy) = digests.members;
+    let mut options =
+        ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
+    let format = listing_format(args.format);
+    let expected = given_records::listings(&args.listing)?;
+    let columns = columns(args, digests, count);
 
     args.names.check(files.can_be_read_again())?;
-    let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let charset =
-        args.names.resolve(|| files.open(&options), &options::inside(&args.reading), &options, &mut secrets)?;
-    let (archive, file_digests) = files.open_hashed(&options, (file_hashes, file_legacy));
+    let charset = args.names.resolve(|| files.open(&options), &options::inside(&args.reading), &options, secrets)?;
+    let (archive, file_digests) = files.open_hashed(&options, digests.files);
     charset::report_guess(charset, archive.name());
     let volumes = archive.volumes().cloned();
     let paths = archive.parts().unwrap_or_else(|| files.paths().to_vec());
@@ -201,7 +228,8 @@ fn list_members(
         options.threads = 1;
     }
 
-    let mut is_header_written = false;
+    let source = columns.has_source.then(|| archive.name().to_owned());
+    let mut is_header_written = columns.has_source;
     let new_lister = |reader: &ArchiveReader| {
         let mut hasher = hashes.any().then(|| MemberHasher::new(hashes, WorkerPool::new(hashing_threads)));
         if let Some(hasher) = hasher.as_mut().filter(|_| reader.has_mapped_members()) {
@@ -212,7 +240,10 @@ fn list_members(
         lister.depth = reader.depth();
         lister.charset = charset;
         lister.selection = selection;
-        lister.has_extras = columns.has_charset || columns.has_file_offsets;
+        lister.has_extras = columns.has_charset || columns.has_file_offsets || columns.has_source;
+        lister.source = source;
+        lister.shows_times =
+            matches!(args.format, ListFormat::Csv | ListFormat::Json | ListFormat::Jsonl | ListFormat::Bodyfile);
 
         if args.anomalies {
             lister.extraction = Some(ExtractionCheck::new(&options.limits, options.now));
@@ -234,13 +265,13 @@ fn list_members(
             lister.locator = Some(FileLocator::new(&paths, volumes, reader.formats(), &options));
         }
 
-        if reader.is_open() && lister.error.is_none() {
+        if reader.is_open() && lister.error.is_none() && !is_header_written {
             lister.write_header();
             is_header_written = true;
         }
         lister
     };
-    let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_lister, Lister::finish)?;
+    let inspected = inspect(archive, &args.reading, &options, secrets, new_lister, Lister::finish)?.among(count);
 
     let mut findings = inspected.findings();
     let (exit, listed) = if args.anomalies { write_general_findings(inspected, format)? } else { inspected.conclude() };
@@ -250,12 +281,10 @@ fn list_members(
 
     // The digests of the archive files are listed even if no member could be read.
     write_end(&findings, file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
-    if has_problems {
+    if has_problems && count == ArchiveCount::One {
         args.volumes.explain_positional(&args.archive);
     }
-    let selection_exit = selection.report_unmatched();
-    // If the archive could not be read to its end, an unmatched pattern does not prove that the member is absent.
-    Ok(if exit == Exit::Pass { selection_exit } else { exit })
+    Ok((exit, selection))
 }
 
 /// Whether to suggest `--charset` for names that are not UTF-8. Scripts get no hint, because it would add to their

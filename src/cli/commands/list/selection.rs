@@ -47,6 +47,13 @@ impl Selection {
         is_selected
     }
 
+    /// Adds the matches of the same patterns in another archive.
+    pub(super) fn merge(&mut self, other: &Self) {
+        for (own, other) in self.0.iter_mut().zip(&other.0) {
+            own.has_matched |= other.has_matched;
+        }
+    }
+
     /// Prints an error for each pattern that matched no member, and returns the exit code for them.
     pub(super) fn report_unmatched(&self) -> Exit {
         let mut exit = Exit::Pass;

@@ -13,7 +13,7 @@ use crate::cli::terminal::output;
 /// The volumes after the first. They follow either `--volumes` or the archive itself.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct VolumeArgs {
-    /// The same as --volumes
+    /// Further archives, or the same as --volumes
     #[arg(value_name = "VOLUME", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     #[arg(hide = true, conflicts_with = "volumes")]
     positional_volumes: Vec<ArchivePath>,
@@ -34,6 +34,14 @@ impl Deref for VolumeArgs {
 }
 
 impl VolumeArgs {
+    /// Returns all arguments, unless they are the volumes of one archive.
+    pub(super) fn as_separate_archives(&self, first: &ArchivePath) -> Option<Vec<ArchivePath>> {
+        let others = self.positional_volumes.iter().filter(|path| *path != first);
+        let are_separate = first.is_directory()
+            || others.clone().next().is_some_and(|second| veritar_verify::are_separate_archives(first, second));
+        (are_separate && self.volumes.is_empty()).then(|| [first].into_iter().chain(others).cloned().collect())
+    }
+
     /// Rejects directories. The parser accepts them, so that the error can be followed by an explanation.
     pub(super) fn check(&self) -> Result<(), CliError> {
         match self.positional_volumes.iter().find(|path| path.is_directory()) {

@@ -36,6 +36,10 @@ pub struct ClientOutline {
     pub definers: BTreeSet<Account>,
     /// The text that ends a statement after the dump.
     pub delimiter: Vec<u8>,
+    /// Whether the dump defines routines, whose parameters take the character set of the database.
+    pub has_routines: bool,
+    /// The positions of the statements that create events, in order.
+    pub events: Vec<Range<u64>>,
     /// The character set of the first table that states one.
     pub charset: Option<String>,
     /// The names of the columns whose type is `enum`.

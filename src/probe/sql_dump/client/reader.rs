@@ -42,9 +42,10 @@ impl ClientOutlineReader {
     /// Ends the dump.
     pub fn finish(mut self) -> ClientOutline {
         self.builder.outline.delimiter = self.splitter.finish(&mut |statement| self.builder.add(statement));
-        let Builder { mut outline, created_accounts, runs_definitions, .. } = self.builder;
+        let Builder { mut outline, created_accounts, runs_definitions, has_dynamic_sql, .. } = self.builder;
         outline.definers.retain(|account| !created_accounts.contains(account));
         if runs_definitions {
+            outline.may_change_anything |= has_dynamic_sql;
             outline.written_qualifiers.clone_from(&outline.qualifiers);
         }
         outline
@@ -62,6 +63,8 @@ struct Builder {
     triggering: BTreeSet<TableKey>,
     /// Whether views and routines may be run, and not only defined.
     runs_definitions: bool,
+    /// Whether a routine or event runs a statement from a string, whose target cannot be read.
+    has_dynamic_sql: bool,
     /// The table or view that the current statement is about.
     subject: Option<Vec<u8>>,
 }
@@ -89,7 +92,13 @@ impl Builder {
         let has_hidden_statement = !has_body && rest.iter().rev().skip(1).any(|token| *token == Token::Symbol(b';'));
         self.outline.may_change_anything |= has_hidden_statement || statement.is_too_long();
 
+        self.has_dynamic_sql |= has_body && rest.iter().any(|token| token.is("execute"));
+
         if let Some((kind, after_kind)) = object {
+            self.outline.has_routines |= kind.is_any(ROUTINES);
+            if verb.is("create") && kind.is("event") {
+                self.outline.events.push(statement.position.clone());
+            }
             self.outline.definers.extend(after_first(rest, "definer").and_then(|tokens| account(tokens.get(1..)?)));
             let is_temporary = rest.first().is_some_and(|token| token.is_any("temporary temp"));
             if !is_temporary {
@@ -112,6 +121,7 @@ impl Builder {
             outline.tables.len(),
             outline.subjects.len(),
             outline.replication.len(),
+            outline.events.len(),
             outline.definers.len(),
             self.created_accounts.len(),
             self.triggering.len(),

@@ -20,7 +20,7 @@ pub use printed_name::NamePattern;
 
 /// Compares the members of an *old side* and a *new side*, each of which is an archive or a listing. Pass in all old
 /// members first, and then the new ones.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct MemberComparison {
     old: MemberTable,
     /// The new members that have no equal on the old side, because their path is new or one of their properties
@@ -42,6 +42,8 @@ enum MatchState {
     Same,
     /// Both are files of the same size, but at least one has no digest.
     Undecided,
+    /// The new side lists the member as unchanged, but does not contain it.
+    OnlyListed,
 }
 
 /// The members need more memory than allowed.
@@ -91,6 +93,13 @@ impl MemberComparison {
         self.check_memory(is_stored)
     }
 
+    /// Adds a file that the new side only lists, because GNU tar has found it unchanged.
+    pub fn add_unchanged(&mut self, path: &[u8]) {
+        if let Some(index) = self.old.find(path) {
+            self.set_state(index, MatchState::OnlyListed);
+        }
+    }
+
     fn set_state(&mut self, index: u32, state: MatchState) {
         let index = index as usize;
         if self.states.len() <= index {
@@ -113,7 +122,7 @@ impl MemberComparison {
             MatchState::Different => None,
             MatchState::Same => Some(old),
             // The contents were not compared, so the old digest says nothing about the new member.
-            MatchState::Undecided => Some(ComparedMember { sha256: None, ..old }),
+            MatchState::Undecided | MatchState::OnlyListed => Some(ComparedMember { sha256: None, ..old }),
         }
     }
 
@@ -149,7 +158,10 @@ impl MemberComparison {
                 (None, MatchState::Different) => removed.push(old),
                 (None, _) if !filter.matches(path) => {}
                 (None, MatchState::Same) => counts.same = counts.same.saturating_add(1),
-                (None, MatchState::Undecided) => counts.undecided = counts.undecided.saturating_add(1),
+                (None, state) => {
+                    counts.undecided = counts.undecided.saturating_add(1);
+                    counts.only_listed = counts.only_listed.saturating_add((state == MatchState::OnlyListed).into());
+                }
             }
         }
         let added = self.new.indexes().filter(|new| self.old.find(self.new.path(*new)).is_none()).collect();
@@ -241,6 +253,8 @@ pub struct DifferenceCounts {
     pub same: u64,
     /// Files with the same size on both sides, but no digest on one of them.
     pub undecided: u64,
+    /// Those of the undecided members that an incremental archive lists as unchanged.
+    pub only_listed: u64,
 }
 
 impl DifferenceCounts {

@@ -1,0 +1,222 @@
+//! Backs up files and directories as one tar.
+
+use std::io::Write;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Component, Path, PathBuf};
+
+use veritar_archive::{DatabaseLimits, PackOptions, PathSelector, SkipReason, estimate_size, pack_all};
+use veritar_core::{escaped_path, normalized};
+use veritar_verify::NamePattern;
+
+use crate::context::BackupContext;
+use crate::error::BackupError;
+use crate::naming::{command_series, dated_archive_name};
+use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product_file::check_target;
+use crate::publish::Target;
+
+/// Says which files are left out.
+#[derive(Debug, Default)]
+pub struct FileSelection {
+    /// Patterns for absolute paths.
+    pub absolute: Vec<NamePattern>,
+    /// Patterns for names, for paths in the archive, and for paths below a root.
+    pub relative: Vec<NamePattern>,
+    /// Whether other file systems are left out.
+    pub one_file_system: bool,
+}
+
+/// The files to pack. Each root is an absolute path, and its path in the archive.
+#[derive(Debug)]
+pub(crate) struct Tree<'a> {
+    pub(crate) roots: &'a [(PathBuf, Vec<u8>)],
+    pub(crate) selection: &'a FileSelection,
+}
+
+impl PathSelector for Tree<'_> {
+    fn selects(&self, member: &[u8]) -> bool {
+        let FileSelection { absolute, relative, .. } = self.selection;
+        if absolute.is_empty() && relative.is_empty() {
+            return false;
+        }
+        let matches =
+            |patterns: &[NamePattern], path: &[u8]| patterns.iter().any(|pattern| pattern.matches(&normalized(path)));
+        let member = normalized(member);
+        let matches_below = |(root, prefix): &(PathBuf, Vec<u8>)| {
+            let below =
+                member.strip_prefix(prefix.as_slice()).filter(|below| prefix.is_empty() || below.starts_with(b"/"));
+            below.is_some_and(|below| {
+                matches(relative, below) || matches(absolute, &[root.as_os_str().as_encoded_bytes(), below].join(&b'/'))
+            })
+        };
+        matches(relative, &member) || self.roots.iter().any(matches_below)
+    }
+}
+
+impl Tree<'_> {
+    fn options<'o>(&'o self, context: &'o BackupContext) -> PackOptions<'o> {
+        PackOptions {
+            wait_for_writers: true,
+            databases: Some(DatabaseLimits::default()),
+            stop: Some(&context.stop),
+            exclude_paths: Some(self),
+            one_file_system: self.selection.one_file_system,
+            ..PackOptions::default()
+        }
+    }
+
+    /// Fails if the archives would be packed into the next one.
+    pub(crate) fn check_target(&self, target: Option<&Path>) -> Result<(), BackupError> {
+        for (root, prefix) in self.roots {
+            let Err(error) = check_target(target, root) else { continue };
+            let Some((target, root)) =
+                target.and_then(|target| target.canonicalize().ok()).zip(root.canonicalize().ok())
+            else {
+                return Err(error);
+            };
+            let device = |path: &Path| path.metadata().map(|metadata| metadata.dev()).ok();
+            let mut steps = target
+                .strip_prefix(&root)
+                .into_iter()
+                .flat_map(Path::ancestors)
+                .filter(|step| !step.as_os_str().is_empty());
+            let is_excluded =
+                steps.any(|step| self.selects(&[prefix, step.as_os_str().as_encoded_bytes()].join(&b'/')));
+            if !(is_excluded || self.selection.one_file_system && device(&target) != device(&root)) {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn estimate(&self, context: &BackupContext) -> Result<u64, BackupError> {
+        let size = |(root, prefix): &(PathBuf, Vec<u8>)| {
+            let options = PackOptions { prefix: prefix.clone(), ..self.options(context) };
+            let size = if root.is_dir() {
+                estimate_size(root, &options)
+            } else {
+                root.metadata().map(|metadata| metadata.len())
+            };
+            size.map_err(|error| {
+                BackupError::Refused(format!("failed to read {}: {error}; check the path", escaped_path(root)))
+            })
+        };
+        self.roots.iter().map(size).sum()
+    }
+
+    pub(crate) fn pack(&self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+        let mut summary = pack_all(self.roots, &self.options(context), out)?;
+        let excluded = summary.skipped.extract_if(.., |file| file.reason == SkipReason::Excluded).count();
+        let mut report = ProductReport::default();
+        report.add_packed(&summary);
+        report.facts.extend((excluded > 0).then(|| ("excluded", excluded.to_string())));
+        Ok(report)
+    }
+}
+
+/// Symbolic links are only resolved before `..`, because the target of one like `current` changes with each release.
+pub(crate) fn absolute(path: &Path) -> PathBuf {
+    let goes_up = path.components().any(|part| part == Component::ParentDir);
+    let absolute = if goes_up { path.canonicalize() } else { std::path::absolute(path) };
+    absolute.unwrap_or_else(|_| path.to_owned()).components().collect()
+}
+
+/// A backup of files and directories.
+#[derive(Debug)]
+pub struct FilesBackup {
+    roots: Vec<(PathBuf, Vec<u8>)>,
+    selection: FileSelection,
+    name: String,
+    series: String,
+    target: Target,
+}
+
+impl FilesBackup {
+    /// Without a `name`, the archives are named after the first path, and the series after all paths. Otherwise,
+    /// retention would take the backups of `/a/data` and `/b/data` for one series.
+    pub fn new(paths: &[PathBuf], name: Option<&str>, selection: FileSelection, target: Target) -> Self {
+        // As in tar, the members keep their paths as typed. A mixture with absolute paths could collide.
+        let is_relative = paths
+            .iter()
+            .flat_map(|path| path.components())
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        let root = |typed: &PathBuf| {
+            let path = absolute(typed);
+            let prefix =
+                normalized(if is_relative { typed } else { &path }.as_os_str().as_encoded_bytes()).into_owned();
+            (path, prefix)
+        };
+        let mut roots: Vec<_> = paths.iter().map(root).collect();
+        let first =
+            roots.first().and_then(|(path, _)| path.file_name()).map_or("root".into(), |name| name.to_string_lossy());
+        let first = first.trim_start_matches(['.', '-']).replace('.', "_");
+        roots.sort();
+        roots.dedup();
+        let all: Vec<String> = roots.iter().map(|(path, _)| escaped_path(path).to_string()).collect();
+        let name = name.filter(|name| !name.trim().is_empty());
+        Self {
+            series: command_series(name.unwrap_or(&all.join(","))),
+            name: name.map_or(first, str::to_owned),
+            roots,
+            selection,
+            target,
+        }
+    }
+
+    fn tree(&self) -> Tree<'_> {
+        Tree { roots: &self.roots, selection: &self.selection }
+    }
+
+    /// Fails if a path would be packed twice. With `one_file_system`, a mount point below another path is not.
+    fn check_overlap(&self) -> Result<(), BackupError> {
+        let device = |path: &Path| path.symlink_metadata().map(|metadata| metadata.dev()).ok();
+        for (inner, _) in &self.roots {
+            let contains = |outer: &Path| {
+                outer != inner
+                    && inner.starts_with(outer)
+                    && (!self.selection.one_file_system || device(outer) == device(inner))
+            };
+            if let Some((outer, _)) = self.roots.iter().find(|(outer, _)| contains(outer)) {
+                return Err(BackupError::Usage(format!(
+                    "{} is inside {}; leave one of them out",
+                    escaped_path(inner),
+                    escaped_path(outer)
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Product for FilesBackup {
+    /// Earlier releases, which may share the directory, know the receipts of this product.
+    fn name(&self) -> &'static str {
+        "command"
+    }
+
+    fn series(&self) -> String {
+        self.series.clone()
+    }
+
+    fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
+        self.check_overlap()?;
+        self.tree().check_target(self.target.directory())?;
+        let paths: Vec<String> = self.roots.iter().map(|(path, _)| escaped_path(path).to_string()).collect();
+        Ok(Inspection {
+            name: dated_archive_name(&self.name, &context.now),
+            family: self.series(),
+            suffix: Some("tar".to_owned()),
+            facts: vec![("path", paths.join(", "))],
+            expected_bytes: Some(self.tree().estimate(context)?),
+            ..Inspection::default()
+        })
+    }
+
+    fn plan(&self) -> Vec<PlannedStep> {
+        self.roots.iter().map(|(path, _)| PlannedStep::internal(format!("read {}", escaped_path(path)))).collect()
+    }
+
+    fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
+        self.tree().pack(context, out)
+    }
+}

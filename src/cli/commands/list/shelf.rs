@@ -1,0 +1,63 @@
+//! Writes one listing of several archives.
+
+use std::io::Write as _;
+
+use veritar_io::ArchivePath;
+use veritar_report::listed_name;
+use veritar_verify::FoundArchives;
+
+use super::selection::Selection;
+use super::{List, ListFormat, ListedDigests, columns, list_members, listing_format};
+use crate::cli::args::secrets::Secrets;
+use crate::cli::read::archive_files::ArchiveFiles;
+use crate::cli::read::inspect::{ArchiveCount, worse};
+use crate::cli::read::search;
+use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
+
+pub(super) fn run(
+    args: &List,
+    named: &[ArchivePath],
+    mut selection: Selection,
+    digests: ListedDigests,
+) -> Result<Exit, CliError> {
+    if args.layers || args.frames {
+        return Err(CliError::Usage(
+            "--layers and --frames take one archive, and not several or a directory".to_owned(),
+        ));
+    }
+    if !matches!(args.format, ListFormat::Text | ListFormat::Csv | ListFormat::Jsonl | ListFormat::Bodyfile) {
+        return Err(CliError::Usage(
+            "a directory or several archives need the format text, csv, jsonl or bodyfile".to_owned(),
+        ));
+    }
+    let found = FoundArchives::default().at(named);
+    let mut exit = search::report_gaps(&found, &args.reading.effort);
+    let mut secrets = Secrets::gather(&args.reading.keys, named.iter().any(ArchivePath::is_standard_input))?;
+    let writer = listing_format(args.format).writer(columns(args, digests, ArchiveCount::Several));
+    writer.begin(&mut output::raw()).map_err(|error| CliError::output(&error))?;
+
+    for path in &found.paths {
+        if path.is_directory() {
+            output::print_warning(&format!("{path} is a data directory, not an archive, and was not listed"));
+            continue;
+        }
+        if args.format == ListFormat::Text {
+            writeln!(output::raw(), "{}:", listed_name(path.name().as_bytes()))
+                .map_err(|error| CliError::output(&error))?;
+        }
+        let files = ArchiveFiles::new(path, &[])?;
+        match list_members(args, &files, Selection::new(&args.only)?, digests, &mut secrets, ArchiveCount::Several) {
+            Ok((own_exit, matched)) => {
+                exit = worse(exit, own_exit);
+                selection.merge(&matched);
+            }
+            Err(error @ CliError::InputOutput(_)) => {
+                error.print();
+                exit = worse(exit, error.exit());
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(if exit == Exit::Pass { selection.report_unmatched() } else { exit })
+}

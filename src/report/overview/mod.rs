@@ -1,0 +1,240 @@
+//! Describes what archives are and what they hold, for `veritar show`.
+
+mod text;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+
+use jiff::Timestamp;
+use serde::Serialize;
+use veritar_core::code::Severity;
+use veritar_core::{escaped_message, escaped_short};
+use veritar_history::document::{Overall, Tool};
+use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource};
+use veritar_rule::ARCHIVE_ONLY;
+use veritar_verify::{SizedPath, Verification};
+
+use crate::json::write_json_pretty;
+use crate::text::deciding_finding;
+use crate::workflow_commands::listed_name;
+
+pub use text::{write_overview, write_shelf};
+
+/// The description of one archive. All names in it are escaped.
+#[derive(Debug, Serialize)]
+pub struct ShownArchive {
+    source: String,
+    series: String,
+    verdict: Overall,
+    problem: Option<Problem>,
+    bytes: u64,
+    layers: Vec<&'static str>,
+    incremental: bool,
+    products: Vec<Product>,
+    made: Option<Made>,
+    files: u64,
+    content_bytes: u64,
+    oldest_file: Option<Timestamp>,
+    newest_file: Option<Timestamp>,
+    largest_directories: Vec<Share>,
+    largest_files: Vec<Share>,
+    databases: Vec<Database>,
+    cluster: BTreeMap<String, Vec<String>>,
+    cluster_not_read: Option<&'static str>,
+    /// It is `None` if no member could be read.
+    private_keys: Option<PrivateKeys>,
+}
+
+#[derive(Debug, Serialize)]
+struct Problem {
+    code: &'static str,
+    message: String,
+    fix: String,
+}
+
+#[derive(Debug, Serialize)]
+struct Product {
+    title: String,
+    version: Option<String>,
+    facts: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Made {
+    time: Timestamp,
+    only_day: bool,
+    according_to: &'static str,
+}
+
+#[derive(Debug, Serialize)]
+struct Share {
+    path: String,
+    bytes: u64,
+    files: u64,
+}
+
+#[derive(Debug, Serialize)]
+struct Database {
+    name: String,
+    bytes: u64,
+    tables_with_rows: u64,
+    tables: Vec<Table>,
+}
+
+#[derive(Debug, Serialize)]
+struct Table {
+    name: String,
+    rows: Option<u64>,
+    bytes: u64,
+}
+
+#[derive(Debug, Serialize)]
+struct PrivateKeys {
+    members: u64,
+    encrypted: bool,
+    paths: Vec<String>,
+}
+
+impl ShownArchive {
+    /// Describes a verification that was asked for an overview.
+    pub fn of(verified: &Verification) -> Self {
+        let mut overview = verified.contents.overview.clone().unwrap_or_default();
+        // A single dump is read as one member, whose name and time are made up.
+        if verified.layers.last().is_some_and(|layer| layer.format == "file") {
+            (overview.dates, overview.files) = (None, Vec::new());
+        }
+        let time = |seconds| Timestamp::from_second(seconds).ok();
+        let share = |sized: SizedPath| Share { path: listed_name(&sized.path), bytes: sized.bytes, files: sized.files };
+        let doubt = verified
+            .findings
+            .iter()
+            .find(|finding| finding.severity == Severity::Warning && veritar_history::suggests_data_loss(finding.code));
+        let problem = deciding_finding(verified).or(doubt).map(|finding| {
+            let member = finding.location.entry.as_ref().map(|path| escaped_short(path) + ": ").unwrap_or_default();
+            Problem {
+                code: finding.code.id,
+                message: member + &escaped_message(&finding.message),
+                fix: escaped_message(finding.fix()),
+            }
+        });
+        let secrets = &verified.secrets;
+        let paths = secrets.list.iter().map(|member| listed_name(&veritar_core::normalized(&member.path))).collect();
+        let has_seen_keys =
+            verified.inventory.entries > 0 && verified.layers.last().is_some_and(|layer| layer.format != "folder");
+        Self {
+            source: listed_name(verified.source.as_bytes()),
+            series: String::new(),
+            verdict: verified.verdict.into(),
+            problem,
+            bytes: verified.bytes,
+            layers: verified.layers.iter().map(|layer| layer.format).collect(),
+            incremental: verified.facts.link == ChainLink::Incremental,
+            products: products(verified),
+            made: verified.backup_time().and_then(time).map(|time| Made {
+                time,
+                only_day: false,
+                according_to: if verified.made().is_some() { "its content" } else { "its receipt" },
+            }),
+            files: verified.inventory.files,
+            content_bytes: verified.inventory.content_bytes,
+            oldest_file: overview.dates.and_then(|(oldest, _)| time(oldest)),
+            newest_file: overview.dates.and_then(|(_, newest)| time(newest)),
+            largest_directories: overview.directories.into_iter().map(share).collect(),
+            largest_files: overview.files.into_iter().map(share).collect(),
+            databases: databases(verified),
+            cluster: overview
+                .cluster
+                .into_iter()
+                .map(|objects| (objects.kind, objects.names))
+                .chain(tagged_repositories(verified))
+                .collect(),
+            cluster_not_read: overview.unread_cluster,
+            private_keys: has_seen_keys.then_some(PrivateKeys {
+                members: secrets.members,
+                encrypted: secrets.encrypted,
+                paths,
+            }),
+        }
+    }
+
+    /// Returns the time of its newest file.
+    pub fn newest_file(&self) -> Option<Timestamp> {
+        self.newest_file
+    }
+
+    /// Adds what only the other archives of its series can tell.
+    #[must_use]
+    pub fn in_series(self, series: &str, time: Option<BackupTime>) -> Self {
+        let made = |time: BackupTime| {
+            let according_to = match time.source {
+                TimeSource::Stated | TimeSource::Clock | TimeSource::Day => "its name",
+                TimeSource::KeptFile | TimeSource::File => "the time of the file",
+                TimeSource::Member => "its newest member",
+            };
+            Made { time: time.start, only_day: time.source == TimeSource::Day, according_to }
+        };
+        Self { series: listed_name(series.as_bytes()), made: self.made.or(time.map(made)), ..self }
+    }
+}
+
+fn products(verified: &Verification) -> Vec<Product> {
+    let sets = verified.rules.iter().filter(|set| set.id != ARCHIVE_ONLY);
+    sets.map(|set| {
+        let captures = set.captures.iter().filter(|(_, value)| !value.is_empty());
+        let mut facts: BTreeMap<_, _> =
+            captures.map(|(name, value)| (escaped_message(name), escaped_message(value))).collect();
+        let version = facts.remove("version").or_else(|| facts.remove("server_version"));
+        Product { title: escaped_message(&set.title), version, facts }
+    })
+    .collect()
+}
+
+/// Returns the repositories that have a tag in the metadata of DTR.
+fn tagged_repositories(verified: &Verification) -> Option<(String, Vec<String>)> {
+    let images = verified.blobs.as_ref()?.images.iter();
+    let names: BTreeSet<&str> = images.filter_map(|image| Some(image.name.rsplit_once(':')?.0)).collect();
+    (!names.is_empty()).then(|| ("repositories".to_owned(), names.into_iter().map(escaped_message).collect()))
+}
+
+/// Returns the databases and their tables, beginning with the largest.
+fn databases(verified: &Verification) -> Vec<Database> {
+    let items = || verified.facts.census.iter().flat_map(|census| &census.items);
+    let mut databases = Vec::new();
+    for (path, item) in items().filter(|(_, item)| item.kind == ItemKind::Database) {
+        let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
+        let below = || {
+            items()
+                .filter_map(|(other, item)| Some((other.strip_prefix(&prefix).filter(|name| !name.is_empty())?, item)))
+        };
+        // The dump of a server is represented by its databases.
+        if below().any(|(_, item)| item.kind == ItemKind::Database) {
+            continue;
+        }
+        let tables = below().filter(|(_, item)| item.kind == ItemKind::Table);
+        let mut tables: Vec<Table> = tables
+            .map(|(name, item)| Table { name: escaped_message(name), rows: item.count, bytes: item.bytes })
+            .collect();
+        tables.sort_by_key(|table| std::cmp::Reverse((table.rows, table.bytes)));
+        let name = escaped_message(if path.is_empty() { veritar_core::base_name_str(&verified.source) } else { path });
+        let tables_with_rows = item.count.unwrap_or_default().max(veritar_core::to_u64(tables.len()));
+        databases.push(Database { name, bytes: item.bytes, tables_with_rows, tables });
+    }
+    databases.sort_by_key(|database| std::cmp::Reverse(database.bytes));
+    databases
+}
+
+/// Writes the descriptions as one JSON document.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_overview_document(out: &mut dyn Write, archives: &[ShownArchive]) -> io::Result<()> {
+    #[derive(Serialize)]
+    struct Document<'a> {
+        schema: u32,
+        tool: Tool,
+        archives: &'a [ShownArchive],
+    }
+
+    write_json_pretty(out, &Document { schema: 1, tool: Tool::default(), archives })?;
+    writeln!(out)
+}

@@ -1,0 +1,362 @@
+//! Searches the members of an archive by their content or digest, and in inner archives.
+
+mod inner;
+mod lines;
+mod query;
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use veritar_archive::{ContentKind, ContentOrigin, FileName, MemberAction, Sink, classify};
+use veritar_core::{
+    Charset, Entry, EntryKind, KnownSecrets, clipped_path, escaped_short, known_size, normalized, to_u64,
+};
+use veritar_io::{Chunk, zeros};
+
+use crate::compare::members::ComparedMember;
+use crate::digest::{DigestHasher, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher};
+use crate::options::ReadOptions;
+use inner::InnerSearch;
+use lines::LineSearch;
+
+pub use lines::MatchingLine;
+pub use query::{Query, WantedDigest};
+
+/// Hashing is slower than searching. A member up to this size is held, and hashed only if its content matches.
+const MAX_HELD_BYTES: usize = 4 << 20;
+/// The first bytes of a member show whether it is an archive.
+const START_BYTES: usize = 1024;
+/// The memory that is charged for a hit, and the work for a member of an inner archive.
+const MEMBER_BYTES: u64 = 512;
+/// All inner archives together may unpack to this much, and to [`INNER_RATIO`] times the size of the file.
+const INNER_ALLOWANCE: u64 = 4 << 30;
+const INNER_RATIO: u64 = 1100;
+const MAX_DESCRIBED_GAPS: usize = 5;
+
+/// A member that matches. In an inner archive, its path follows that of the archive and `!`.
+#[derive(Debug)]
+pub struct Hit {
+    /// The member. A large one that was found by its content has no digest.
+    pub member: ComparedMember<'static>,
+    /// The line by which it was found.
+    pub line: Option<MatchingLine>,
+    /// Whether it is inside another member.
+    pub is_nested: bool,
+}
+
+/// What a search has found, and what it has left out.
+#[derive(Debug, Default)]
+pub struct DeepResults {
+    /// The members that match.
+    pub hits: Vec<Hit>,
+    /// The memory that all hits need. If it exceeds the limit `compared-bytes`, some are missing.
+    pub bytes: u64,
+    /// The modification time of the newest member.
+    pub newest: Option<i64>,
+    /// The number of inner archives and compressed members that the query did not ask to open.
+    pub unopened: u64,
+    /// The first members that could not be searched completely, each with the reason.
+    pub gaps: Vec<String>,
+    /// The number of all such members.
+    pub gap_count: u64,
+}
+
+impl DeepResults {
+    fn add_gap(&mut self, path: &[u8], reason: &str) {
+        self.gap_count += 1;
+        if self.gaps.len() < MAX_DESCRIBED_GAPS {
+            self.gaps.push(format!("{}: {reason}", escaped_short(path)));
+        }
+    }
+}
+
+struct Shared {
+    query: Arc<Query>,
+    charset: Option<Charset>,
+    options: ReadOptions,
+    secrets: KnownSecrets,
+    inner_bytes: AtomicU64,
+}
+
+/// The sink of a search.
+pub struct DeepSearch {
+    shared: Arc<Shared>,
+    /// The path of the member that is being searched. It is empty for the outermost archive.
+    outer_path: Vec<u8>,
+    depth: u64,
+    /// Whether the only member is the decompressed content of `outer_path`, and whether that name matches.
+    is_single_file: bool,
+    does_outer_name_match: bool,
+    current: Option<Current>,
+    /// The start of the current member.
+    held: Vec<u8>,
+    /// The position of each hit by its path, for hard links.
+    positions: std::collections::HashMap<Vec<u8>, usize>,
+    results: DeepResults,
+}
+
+struct Current {
+    member: ComparedMember<'static>,
+    does_name_match: bool,
+    bytes: u64,
+    lines: LineSearch,
+    hasher: Option<Box<DigestHasher>>,
+    legacy: Option<LegacyMemberHasher>,
+    is_classified: bool,
+    inner: Option<InnerSearch>,
+}
+
+impl DeepSearch {
+    /// Creates the sink for one archive. `secrets` open its inner archives, and `charset` decodes its names.
+    pub fn new(query: Arc<Query>, charset: Option<Charset>, options: &ReadOptions, secrets: KnownSecrets) -> Self {
+        Self::sharing(Arc::new(Shared {
+            query,
+            charset,
+            options: options.clone(),
+            secrets,
+            inner_bytes: AtomicU64::new(0),
+        }))
+    }
+
+    fn sharing(shared: Arc<Shared>) -> Self {
+        Self {
+            shared,
+            outer_path: Vec::new(),
+            depth: 0,
+            is_single_file: false,
+            does_outer_name_match: false,
+            current: None,
+            held: Vec::new(),
+            positions: Default::default(),
+            results: DeepResults::default(),
+        }
+    }
+
+    /// Returns the results.
+    pub fn finish(self) -> DeepResults {
+        self.results
+    }
+
+    fn full_path(&self, path: &[u8]) -> Vec<u8> {
+        match self.depth {
+            0 => path.to_vec(),
+            _ if self.is_single_file => self.outer_path.clone(),
+            _ => [&self.outer_path, clipped_path(path)].join(&b'!'),
+        }
+    }
+
+    fn does_name_match(&self, path: &[u8]) -> bool {
+        let Shared { query, charset, .. } = &*self.shared;
+        let decoded = charset.and_then(|charset| charset.decode(path));
+        let matches = query.name.matches(path) || decoded.is_some_and(|path| query.name.matches(path.as_bytes()));
+        if self.is_single_file { query.needs_content() && (self.does_outer_name_match || matches) } else { matches }
+    }
+
+    /// Counts work in an inner archive, and breaks if there has been too much.
+    fn charge(&mut self, bytes: u64) -> ControlFlow<()> {
+        if self.depth == 0 {
+            return ControlFlow::Continue(());
+        }
+        let allowed =
+            self.shared.options.progress.read_bytes().saturating_mul(INNER_RATIO).saturating_add(INNER_ALLOWANCE);
+        if self.shared.inner_bytes.fetch_add(bytes, Ordering::Relaxed) <= allowed {
+            return ControlFlow::Continue(());
+        }
+        self.results.add_gap(&self.outer_path, "the inner archives are too large; search this one with --inside");
+        ControlFlow::Break(())
+    }
+
+    fn add_hit(&mut self, hit: Hit) {
+        self.results.bytes += MEMBER_BYTES + to_u64(2 * hit.member.path.len() + hit.member.target.len());
+        if self.results.bytes <= self.shared.options.limits.compared_bytes {
+            self.positions.insert(hit.member.path.to_vec(), self.results.hits.len());
+            self.results.hits.push(hit);
+        }
+    }
+
+    /// Adds a member without content. A hard link matches if its target has.
+    fn add_other(&mut self, mut member: ComparedMember<'static>) {
+        let mut line = None;
+        if self.shared.query.needs_content() {
+            let position = self
+                .positions
+                .get(&self.full_path(&normalized(&member.target)))
+                .filter(|_| member.kind == EntryKind::Hardlink);
+            let Some(target) = position.and_then(|position| self.results.hits.get(*position)) else { return };
+            (line, member) = (target.line.clone(), ComparedMember { path: member.path, ..target.member.clone() });
+        }
+        self.add_hit(Hit { member, line, is_nested: self.depth > 0 });
+    }
+
+    /// Starts to search the inside of the current member, if its start shows that it has one.
+    fn open_inner(&mut self, current: &mut Current) {
+        current.is_classified = true;
+        let path = &*current.member.path;
+        let kind = classify(FileName::new(path), &self.held[..self.held.len().min(START_BYTES)], ContentOrigin::Member);
+        let is_wrapped = matches!(
+            kind,
+            ContentKind::Layer | ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::Unsupported
+        );
+        if !is_wrapped {
+            return;
+        }
+        if !self.shared.query.is_nested {
+            self.results.unopened += 1;
+        } else if self.depth >= self.shared.options.limits.nested_archives {
+            self.results.add_gap(path, "it is nested too deeply; raise --limit nested-archives=N");
+        } else {
+            let search = Self {
+                outer_path: path.to_vec(),
+                depth: self.depth + 1,
+                does_outer_name_match: current.does_name_match,
+                ..Self::sharing(Arc::clone(&self.shared))
+            };
+            match InnerSearch::start(search) {
+                Ok(inner) => current.inner.insert(inner).send(Bytes::copy_from_slice(&self.held)),
+                Err(error) => self.results.add_gap(path, &error.to_string()),
+            }
+        }
+    }
+
+    fn add_inner(&mut self, mut inner: DeepResults, outer: &ComparedMember<'static>) {
+        // Decompressed content has no metadata of its own.
+        for hit in inner.hits.iter_mut().filter(|hit| hit.member.path == outer.path) {
+            hit.member = ComparedMember { size: hit.member.size, sha256: hit.member.sha256, ..outer.clone() };
+        }
+        if inner.bytes > self.shared.options.limits.compared_bytes {
+            self.results.bytes += inner.bytes;
+        }
+        inner.hits.into_iter().for_each(|hit| self.add_hit(hit));
+        self.results.gap_count += inner.gap_count;
+        self.results.gaps.extend(inner.gaps);
+        self.results.gaps.truncate(MAX_DESCRIBED_GAPS);
+    }
+
+    fn conclude(&self, current: Current, is_complete: bool) -> Option<Hit> {
+        let Current { member, bytes, lines, hasher, legacy, .. } = current;
+        let query = &self.shared.query;
+        let line = match &query.content {
+            Some(expression) => Some(lines.finish(expression)?),
+            None => None,
+        };
+        let hash_held = || {
+            let mut hasher = DigestHasher::new(HashAlgorithms::SHA256);
+            hasher.update(&self.held);
+            hasher.finish()
+        };
+        let digests =
+            hasher.map(|hasher| hasher.finish()).or_else(|| (to_u64(self.held.len()) == bytes).then(hash_held));
+        let digests = digests.filter(|_| is_complete).unwrap_or_default();
+        let legacy = legacy
+            .map(|mut legacy| {
+                legacy.end(is_complete);
+                legacy.take(0)
+            })
+            .unwrap_or_default();
+        let is_wanted =
+            query.digest.as_ref().is_none_or(|wanted| wanted.is_in(digests.named().chain(legacy.iter().cloned())));
+        let member =
+            ComparedMember { sha256: digests.sha256, size: known_size(member.size).unwrap_or(bytes), ..member };
+        is_wanted.then_some(Hit { member, line, is_nested: self.depth > 0 })
+    }
+}
+
+impl Sink for DeepSearch {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        self.results.newest = self.results.newest.max(Some(entry.mtime.seconds));
+        let skipped_bytes = if entry.kind.is_file() { 0 } else { entry.stored_size.min(INNER_ALLOWANCE) };
+        if self.charge(MEMBER_BYTES + skipped_bytes).is_break() {
+            return MemberAction::Stop;
+        }
+        let path = normalized(entry.path);
+        let does_name_match = self.does_name_match(&path);
+        let member = ComparedMember { path: self.full_path(&path).into(), ..ComparedMember::of(entry, None) };
+        if !entry.kind.is_file() {
+            if does_name_match {
+                self.add_other(member);
+            }
+            return MemberAction::Skip;
+        }
+
+        let query = &self.shared.query;
+        let is_hashed = does_name_match && (query.digest.is_some() || query.content.is_none());
+        let algorithm = query.digest.as_ref().filter(|_| is_hashed).map(|digest| digest.algorithm);
+        let algorithms = LegacyAlgorithms { md5: algorithm == Some("md5"), sha1: algorithm == Some("sha1") };
+        let mut legacy = algorithms.any().then(|| LegacyMemberHasher::new(algorithms));
+        legacy.iter_mut().for_each(|legacy| legacy.begin(0));
+        let hasher = is_hashed.then(|| Box::new(DigestHasher::new(HashAlgorithms::SHA256)));
+        self.held.clear();
+        self.current = Some(Current {
+            member,
+            does_name_match,
+            bytes: 0,
+            lines: LineSearch::default(),
+            hasher,
+            legacy,
+            is_classified: false,
+            inner: None,
+        });
+        MemberAction::Read
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        let bytes = &chunk.bytes;
+        self.charge(to_u64(bytes.len()))?;
+        let Some(mut current) = self.current.take() else { return ControlFlow::Continue(()) };
+        current.bytes += to_u64(bytes.len());
+        current.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
+        current.legacy.iter_mut().for_each(|legacy| legacy.data(bytes));
+        let expression = self.shared.query.content.as_ref().filter(|_| current.does_name_match);
+        if let Some(expression) = expression {
+            current.lines.update(expression, bytes);
+        }
+
+        let may_be_hashed =
+            expression.is_some() && known_size(current.member.size).is_none_or(|size| size <= to_u64(MAX_HELD_BYTES));
+        let kept =
+            bytes.len().min(if may_be_hashed { MAX_HELD_BYTES } else { START_BYTES }.saturating_sub(self.held.len()));
+        self.held.extend_from_slice(&bytes[..kept]);
+        let mut unsent = 0;
+        if !current.is_classified && self.held.len() >= START_BYTES {
+            self.open_inner(&mut current);
+            unsent = kept;
+        }
+        if let Some(inner) = current.inner.as_ref().filter(|_| unsent < bytes.len()) {
+            inner.send(bytes.slice(unsent..));
+        }
+        self.current = Some(current);
+        ControlFlow::Continue(())
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        // Unless the zeros are hashed or unpacked, more of them cannot change the result.
+        let Some(current) = &mut self.current else { return ControlFlow::Continue(()) };
+        let needs_all = current.hasher.is_some()
+            || current.inner.is_some()
+            || self.shared.query.is_nested && !current.is_classified;
+        let passed = if needs_all { bytes } else { bytes.min(to_u64(lines::OVERLAP_BYTES)) };
+        current.bytes = current.bytes.saturating_add(bytes - passed);
+        zeros(passed).try_for_each(|bytes| self.data(&Chunk { offset: 0, bytes }))
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        let Some(mut current) = self.current.take() else { return ControlFlow::Continue(()) };
+        if !current.is_classified {
+            self.open_inner(&mut current);
+        }
+        let inner = current.inner.take().map(InnerSearch::finish);
+        // The text in an inner archive belongs to its members.
+        let is_candidate = current.does_name_match && (inner.is_none() || self.shared.query.content.is_none());
+        match inner {
+            Some(Ok(results)) => self.add_inner(results, &current.member),
+            Some(Err(reason)) => self.results.add_gap(&current.member.path, &reason),
+            None => {}
+        }
+        if is_candidate && let Some(hit) = self.conclude(current, is_complete) {
+            self.add_hit(hit);
+        }
+        ControlFlow::Continue(())
+    }
+}

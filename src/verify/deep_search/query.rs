@@ -1,0 +1,75 @@
+//! Defines what a search looks for.
+
+use std::str::FromStr;
+
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::compare::members::NamePattern;
+
+/// `veritar find` prints at least this many digits of a SHA-256.
+const MIN_DIGITS: usize = 8;
+const ALGORITHMS: [(&str, usize); 3] = [("md5", 32), ("sha1", 40), ("sha256", 64)];
+
+/// The conditions that a member must all fulfil.
+#[derive(Debug)]
+pub struct Query {
+    /// The pattern for its path.
+    pub name: NamePattern,
+    /// The expression that one of its lines must match.
+    pub content: Option<Regex>,
+    /// The digest of its content.
+    pub digest: Option<WantedDigest>,
+    /// Whether inner archives and compressed members are searched too.
+    pub is_nested: bool,
+}
+
+impl Query {
+    /// Compiles an expression for [`Self::content`].
+    ///
+    /// # Errors
+    /// The expression is invalid or too large.
+    pub fn expression(typed: &str, ignore_case: bool) -> Result<Regex, regex::Error> {
+        RegexBuilder::new(typed).multi_line(true).crlf(true).case_insensitive(ignore_case).build()
+    }
+
+    /// Whether the names of the outermost members are not enough to answer the query.
+    pub fn is_deep(&self) -> bool {
+        self.needs_content() || self.is_nested
+    }
+
+    pub(super) fn needs_content(&self) -> bool {
+        self.content.is_some() || self.digest.is_some()
+    }
+}
+
+/// A digest, or its first digits.
+#[derive(Debug, Clone)]
+pub struct WantedDigest {
+    /// The name of the algorithm, such as `sha256`.
+    pub algorithm: &'static str,
+    digits: String,
+}
+
+impl WantedDigest {
+    /// Whether it is among `digests`, each of which is an algorithm and its digits.
+    pub fn is_in(&self, mut digests: impl Iterator<Item = (&'static str, String)>) -> bool {
+        digests.any(|(algorithm, digits)| algorithm == self.algorithm && digits.starts_with(&self.digits))
+    }
+}
+
+impl FromStr for WantedDigest {
+    type Err = &'static str;
+
+    fn from_str(typed: &str) -> Result<Self, Self::Err> {
+        let typed = typed.trim().to_ascii_lowercase();
+        let by_length =
+            ALGORITHMS.into_iter().find(|(_, length)| *length == typed.len()).map_or("sha256", |(name, _)| name);
+        let (name, digits) = typed.split_once(':').unwrap_or((by_length, &typed));
+        let is_hexadecimal = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let fitting = ALGORITHMS
+            .into_iter()
+            .find(|(known, length)| *known == name && is_hexadecimal && (MIN_DIGITS..=*length).contains(&digits.len()));
+        let (algorithm, _) = fitting.ok_or("give the hexadecimal digits that sha256sum, sha1sum or md5sum prints")?;
+        Ok(Self { algorithm, digits: digits.to_owned() })
+    }
+}

@@ -1,0 +1,122 @@
+//! Lists the objects in the Raft log of a swarm, and the repositories of a registry. It keeps only their names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use veritar_core::{Limits, Secret, base_name, escaped_short, parent_path, to_usize};
+use veritar_probe::{SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
+use zeroize::Zeroizing;
+
+/// The log is held until its key has been read, but only up to this size.
+const MAX_HELD_BYTES: usize = 128 << 20;
+const MAX_REPOSITORIES: usize = 1 << 16;
+/// A log is preallocated with zeros. These few are kept, because its last record can end with some.
+const KEPT_ZEROS: usize = 512;
+const KEY_FILE: &[u8] = b"certificates/swarm-node.key";
+/// Enough for a key file, so that its buffer never moves and leaves no copy behind.
+const KEY_CAPACITY: usize = 4096;
+
+/// The objects of one kind.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterObjects {
+    /// The name of the kind in the plural, such as `services`.
+    pub kind: String,
+    /// The names of the objects, escaped and sorted.
+    pub names: Vec<String>,
+}
+
+#[derive(Default)]
+pub(super) struct ClusterState {
+    files: BTreeMap<Vec<u8>, Zeroizing<Vec<u8>>>,
+    current: Option<(Vec<u8>, Zeroizing<Vec<u8>>)>,
+    /// The zeros at the end of the current file, which are not stored yet.
+    zeros: usize,
+    held_bytes: usize,
+    repositories: BTreeSet<String>,
+    pub(super) unlock_keys: Vec<Secret>,
+}
+
+impl ClusterState {
+    pub(super) fn begin(&mut self, path: &[u8]) {
+        let is_log = (path.ends_with(b".wal") || path.ends_with(b".snap"))
+            && base_name(parent_path(parent_path(path))) == b"raft";
+        if is_log || path.ends_with(KEY_FILE) {
+            self.held_bytes = self.held_bytes.saturating_add(path.len() + KEY_CAPACITY);
+            (self.current, self.zeros) = (Some((path.to_vec(), Vec::with_capacity(KEY_CAPACITY).into())), 0);
+        } else if path.ends_with(b"/current/link") && self.repositories.len() < MAX_REPOSITORIES {
+            let path = String::from_utf8_lossy(path);
+            let name = path.split_once("v2/repositories/").and_then(|(_, rest)| rest.split_once("/_manifests/"));
+            self.repositories.extend(name.map(|(name, _)| escaped_short(name.as_bytes())));
+        }
+    }
+
+    pub(super) fn data(&mut self, bytes: &[u8]) {
+        let Some((_, content)) = &mut self.current else { return };
+        for block in bytes.chunks(KEPT_ZEROS) {
+            if [0; KEPT_ZEROS].starts_with(block) {
+                self.zeros = self.zeros.saturating_add(block.len());
+                continue;
+            }
+            self.held_bytes = self.held_bytes.saturating_add(self.zeros).saturating_add(block.len());
+            if self.held_bytes > MAX_HELD_BYTES {
+                return;
+            }
+            content.extend(std::iter::repeat_n(0, std::mem::take(&mut self.zeros)));
+            content.extend_from_slice(block);
+        }
+    }
+
+    pub(super) fn hole(&mut self, bytes: u64) {
+        self.zeros = self.zeros.saturating_add(to_usize(bytes));
+    }
+
+    pub(super) fn end(&mut self) {
+        if let Some((path, mut content)) = self.current.take().filter(|_| self.held_bytes <= MAX_HELD_BYTES) {
+            content.extend(std::iter::repeat_n(0, self.zeros.min(KEPT_ZEROS)));
+            self.files.insert(path, content);
+        }
+    }
+
+    /// Returns the objects, and the reason why those of a swarm could not be read.
+    pub(super) fn finish(self) -> (Vec<ClusterObjects>, Option<&'static str>) {
+        let objects = self.swarm_objects();
+        let mut kinds = Vec::new();
+        for kind in SwarmObjectKind::ALL.into_iter().rev() {
+            let of_kind = objects.iter().flatten().filter(|((own, _), _)| *own == kind);
+            let mut names: Vec<String> = of_kind
+                .map(|((_, id), object)| {
+                    escaped_short(if object.name.is_empty() { id } else { &object.name }.as_bytes())
+                })
+                .collect();
+            names.sort();
+            kinds.push(ClusterObjects { kind: format!("{}s", kind.as_str()), names });
+        }
+        kinds.push(ClusterObjects { kind: "repositories".to_owned(), names: self.repositories.into_iter().collect() });
+        kinds.retain(|objects| !objects.names.is_empty());
+        (kinds, objects.err())
+    }
+
+    fn swarm_objects(&self) -> Result<SwarmObjects, &'static str> {
+        const UNREADABLE: &str = "its Raft log cannot be read";
+
+        if self.held_bytes > MAX_HELD_BYTES {
+            return Err("its Raft log is too large; `veritar rehearse` counts the objects");
+        }
+        let key_file = self.files.iter().find_map(|(path, content)| Some((path.strip_suffix(KEY_FILE)?, content)));
+        let Some((root, key_file)) = key_file.filter(|_| self.files.len() > 1) else { return Ok(SwarmObjects::new()) };
+        let keys: Vec<UnlockKey> = self.unlock_keys.iter().filter_map(UnlockKey::parse).collect();
+        let unlocked = unlock_key_file(key_file, &keys).map_err(|_| "the swarm is locked; add --unlock-key-file")?;
+        let mut store = SwarmStore::new(unlocked.as_ref().map_or(key_file, Secret::reveal)).ok_or(UNREADABLE)?;
+
+        let files_in = |directory: &str| {
+            let directory = [root, directory.as_bytes()].concat();
+            self.files.iter().filter(move |(path, _)| path.starts_with(&directory)).map(|(_, content)| content)
+        };
+        if let Some(newest) = files_in("raft/snap-v3-encrypted/").next_back() {
+            store.add_snapshot(newest).map_err(|_| UNREADABLE)?;
+        }
+        for log in files_in("raft/wal-v3-encrypted/") {
+            store.add_log(log, &Limits::default()).map_err(|_| UNREADABLE)?;
+        }
+        store.finish().map_err(|_| UNREADABLE)
+    }
+}

@@ -1,0 +1,120 @@
+//! Collects what only some commands ask of a verification: the paths of `--require`, and the overview of `show`.
+
+mod cluster;
+mod required;
+mod sizes;
+
+use veritar_core::{Entry, Finding, Secret, known_size, normalized, to_u64};
+
+use crate::compare::members::PathFilter;
+use cluster::ClusterState;
+use required::RequiredPaths;
+use sizes::Sizes;
+
+pub use cluster::ClusterObjects;
+pub use sizes::SizedPath;
+
+/// What a verification should collect in addition.
+#[derive(Debug, Clone, Default)]
+pub struct SurveyRequest {
+    /// The patterns that must each match a file with content, as typed and compiled.
+    pub required: Vec<(String, PathFilter)>,
+    /// Whether to make an [`Overview`].
+    pub wants_overview: bool,
+}
+
+/// A summary of what an archive holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Overview {
+    /// The modification times of the oldest and the newest file, in seconds since 1970.
+    pub dates: Option<(i64, i64)>,
+    /// The largest directories, beginning with the largest. One is left out if a subdirectory has nearly all of its
+    /// bytes.
+    pub directories: Vec<SizedPath>,
+    /// The largest files.
+    pub files: Vec<SizedPath>,
+    /// The objects of a swarm, and the repositories of a registry.
+    pub cluster: Vec<ClusterObjects>,
+    /// The reason why the objects of a swarm are missing.
+    pub unread_cluster: Option<&'static str>,
+}
+
+pub(crate) struct Survey {
+    required: RequiredPaths,
+    overview: Option<(Sizes, ClusterState)>,
+    /// The path of the current file, the size in its header, and the size so far.
+    current: Option<(Vec<u8>, Option<u64>)>,
+    bytes: u64,
+    dates: Option<(i64, i64)>,
+}
+
+impl Survey {
+    pub(crate) fn of(request: SurveyRequest) -> Option<Box<Self>> {
+        let overview = request.wants_overview.then(Default::default);
+        let is_needed = overview.is_some() || !request.required.is_empty();
+        is_needed.then(|| {
+            Box::new(Self {
+                required: RequiredPaths::new(request.required),
+                overview,
+                current: None,
+                bytes: 0,
+                dates: None,
+            })
+        })
+    }
+
+    pub(crate) fn entry(&mut self, entry: &Entry<'_>) {
+        let path = normalized(entry.path);
+        self.required.add_entry(&path, entry);
+        if !entry.kind.is_file() {
+            return;
+        }
+        let time = entry.mtime.seconds;
+        let (oldest, newest) = self.dates.unwrap_or((time, time));
+        self.dates = Some((oldest.min(time), newest.max(time)));
+        if let Some((_, cluster)) = &mut self.overview {
+            cluster.begin(&path);
+        }
+        (self.current, self.bytes) = (Some((path.into_owned(), known_size(entry.size))), 0);
+    }
+
+    pub(crate) fn data(&mut self, bytes: &[u8]) {
+        self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
+        if let Some((_, cluster)) = &mut self.overview {
+            cluster.data(bytes);
+        }
+    }
+
+    pub(crate) fn hole(&mut self, bytes: u64) {
+        if let Some((_, cluster)) = &mut self.overview {
+            cluster.hole(bytes);
+        }
+    }
+
+    pub(crate) fn end(&mut self) {
+        let Some((path, size)) = self.current.take() else { return };
+        self.required.add_file(&path, size.unwrap_or(self.bytes) > 0);
+        // The holes of a sparse file take no space.
+        if let Some((sizes, cluster)) = &mut self.overview {
+            sizes.add(&path, self.bytes);
+            cluster.end();
+        }
+    }
+
+    pub(crate) fn set_unlock_keys(&mut self, keys: &[Secret]) {
+        if let Some((_, cluster)) = &mut self.overview {
+            cluster.unlock_keys = keys.to_vec();
+        }
+    }
+
+    /// Returns the number of required paths, and a finding for each that is missing.
+    pub(crate) fn check_required(&self) -> (usize, Vec<Finding>) {
+        self.required.check()
+    }
+
+    pub(crate) fn into_overview(self) -> Option<Box<Overview>> {
+        let (sizes, cluster) = self.overview?;
+        let ((directories, files), (cluster, unread_cluster)) = (sizes.finish(), cluster.finish());
+        Some(Box::new(Overview { dates: self.dates, directories, files, cluster, unread_cluster }))
+    }
+}

@@ -1,0 +1,81 @@
+//! Checks that patterns match files with content.
+
+use std::collections::HashSet;
+
+use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, escaped_short, normalized};
+
+use crate::compare::members::PathFilter;
+
+/// This many matches of a pattern are remembered, because a later member can replace one.
+const MAX_WITNESSES: usize = 16;
+/// With more empty files than this, no hard link counts as content.
+const MAX_EMPTY_FILES: usize = 1 << 20;
+
+struct Requirement {
+    pattern: String,
+    filter: PathFilter,
+    witnesses: Vec<Vec<u8>>,
+    first_match: Option<String>,
+}
+
+pub(super) struct RequiredPaths {
+    requirements: Vec<Requirement>,
+    /// The hashes of the paths of members without content.
+    empty: HashSet<u64>,
+}
+
+impl RequiredPaths {
+    pub(super) fn new(patterns: Vec<(String, PathFilter)>) -> Self {
+        let requirement = |(pattern, filter)| Requirement { pattern, filter, witnesses: Vec::new(), first_match: None };
+        Self { requirements: patterns.into_iter().map(requirement).collect(), empty: HashSet::new() }
+    }
+
+    pub(super) fn add_entry(&mut self, path: &[u8], entry: &Entry<'_>) {
+        if !entry.kind.is_file() {
+            let has_content = entry.kind == EntryKind::Hardlink
+                && self.empty.len() < MAX_EMPTY_FILES
+                && !self.empty.contains(&self.hash(&normalized(entry.link)));
+            self.add_file(path, has_content);
+        }
+    }
+
+    fn hash(&self, path: &[u8]) -> u64 {
+        std::hash::BuildHasher::hash_one(self.empty.hasher(), path)
+    }
+
+    pub(super) fn add_file(&mut self, path: &[u8], has_content: bool) {
+        if !has_content && !self.requirements.is_empty() && self.empty.len() < MAX_EMPTY_FILES {
+            self.empty.insert(self.hash(path));
+        }
+        for requirement in self.requirements.iter_mut().filter(|requirement| requirement.filter.matches(path)) {
+            let path = clipped_path(path);
+            requirement.first_match.get_or_insert_with(|| escaped_short(path));
+            requirement.witnesses.retain(|witness| witness != path);
+            if has_content && requirement.witnesses.len() < MAX_WITNESSES {
+                requirement.witnesses.push(path.to_vec());
+            }
+        }
+    }
+
+    pub(super) fn check(&self) -> (usize, Vec<Finding>) {
+        let unmet = self.requirements.iter().filter(|requirement| requirement.witnesses.is_empty());
+        (self.requirements.len(), unmet.map(Requirement::finding).collect())
+    }
+}
+
+impl Requirement {
+    fn finding(&self) -> Finding {
+        let pattern = escaped_short(self.pattern.as_bytes());
+        let message = match &self.first_match {
+            Some(path) => format!("--require {pattern} matches {path}, but no file with content"),
+            None => format!("--require {pattern} matches no member"),
+        };
+        let mut fix = "Check what the backup job packs. `veritar list` shows the paths in the archive.".to_owned();
+        if self.first_match.is_none() && pattern.trim_end_matches('/').contains('/') && !pattern.starts_with("**") {
+            fix += " A pattern with a slash starts at the top of the archive, unless it begins with `**/`.";
+        }
+        let mut finding = Finding::new(&code::RULE_MISSING, Location::whole(), message);
+        finding.fix = Some(fix);
+        finding
+    }
+}

@@ -1,0 +1,49 @@
+//! Reports the files that an incremental archive of GNU tar lists, but does not contain.
+
+use std::ops::ControlFlow;
+
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{Entry, EntryKind, clipped_path, normalized};
+use veritar_history::ListingReader;
+use veritar_io::Chunk;
+
+/// Passes the members to another sink, and the path of each unchanged file to a function.
+pub struct WithUnchanged<'a, S> {
+    /// The other sink.
+    pub sink: S,
+    receive: &'a dyn Fn(&[u8]),
+    directory: Vec<u8>,
+    listing: ListingReader,
+}
+
+impl<'a, S> WithUnchanged<'a, S> {
+    /// Wraps a sink.
+    pub fn new(sink: S, receive: &'a dyn Fn(&[u8])) -> Self {
+        Self { sink, receive, directory: Vec::new(), listing: ListingReader::default() }
+    }
+}
+
+impl<S: Sink> Sink for WithUnchanged<'_, S> {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        if entry.kind == EntryKind::Directory {
+            clipped_path(entry.path).clone_into(&mut self.directory);
+        }
+        self.sink.entry(entry)
+    }
+
+    fn directory_listing(&mut self, bytes: &[u8]) {
+        self.listing.feed(bytes, |name| (self.receive)(&normalized(&[&self.directory[..], name].join(&b'/'))));
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        self.sink.data(chunk)
+    }
+
+    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        self.sink.hole(bytes)
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        self.sink.end(is_complete)
+    }
+}
