@@ -178,7 +178,7 @@ impl FilesBackup {
             };
             if let Some((outer, _)) = self.roots.iter().find(|(outer, _)| contains(outer)) {
                 return Err(BackupError::Usage(format!(
-                    "{} is inside {}; leave one of them out",
+                    "{} is inside {}; leave it out or, if a symbolic link leads to it, give its real path",
                     escaped_path(inner),
                     escaped_path(outer)
                 )));
@@ -200,6 +200,14 @@ impl Product for FilesBackup {
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
         self.check_overlap()?;
+        // Beside a large path, the loss of a small one would go unnoticed, and retention would delete its last copy.
+        let is_empty = |path: &Path| path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
+        if let Some((path, _)) = self.roots.iter().find(|(path, _)| self.roots.len() > 1 && is_empty(path)) {
+            return Err(BackupError::Refused(format!(
+                "{} is empty; check that its disk is mounted, or leave it out",
+                escaped_path(path)
+            )));
+        }
         self.tree().check_target(self.target.directory())?;
         let paths: Vec<String> = self.roots.iter().map(|(path, _)| escaped_path(path).to_string()).collect();
         Ok(Inspection {

@@ -76,6 +76,11 @@ impl MemberCensus {
         }
     }
 
+    /// Returns the path of the last directory.
+    pub(crate) fn directory(&self) -> &[u8] {
+        &self.directory
+    }
+
     pub(crate) fn add_unchanged(&mut self, name: &[u8]) {
         self.taker.add_unchanged(&[&self.directory[..], b"/", name].concat());
     }

@@ -45,7 +45,8 @@ impl FactCollector {
     }
 
     pub(crate) fn add_listing(&mut self, bytes: &[u8]) {
-        self.listing.get_or_insert_default().feed(bytes, |name| self.census.add_unchanged(name));
+        let directory = self.census.directory().to_vec();
+        self.listing.get_or_insert_default().feed(&directory, bytes, |_, name| self.census.add_unchanged(name));
     }
 
     /// Adds what the findings about the inner archive at `path` do not show.

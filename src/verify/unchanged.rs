@@ -7,7 +7,8 @@ use veritar_core::{Entry, EntryKind, clipped_path, normalized};
 use veritar_history::ListingReader;
 use veritar_io::Chunk;
 
-/// Passes the members to another sink, and the path of each unchanged file to a function.
+/// Passes the members to another sink, and the path of each unchanged file to a function. That is its path in the
+/// previous archive, if its directory has been renamed.
 pub struct WithUnchanged<'a, S> {
     /// The other sink.
     pub sink: S,
@@ -32,7 +33,10 @@ impl<S: Sink> Sink for WithUnchanged<'_, S> {
     }
 
     fn directory_listing(&mut self, bytes: &[u8]) {
-        self.listing.feed(bytes, |name| (self.receive)(&normalized(&[&self.directory[..], name].join(&b'/'))));
+        self.listing.feed(&self.directory, bytes, |listing, name| {
+            let path = [&self.directory[..], name].join(&b'/');
+            (self.receive)(&listing.earlier_path(&normalized(&path)));
+        });
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {

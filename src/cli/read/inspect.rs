@@ -192,7 +192,14 @@ pub(crate) fn message_prefix(outcome: &ReadOutcome, count: ArchiveCount) -> Stri
 }
 
 pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, prefix: &str) {
+    let mut has_reported_increment = false;
     for finding in findings {
+        // Each directory of an incremental archive has this warning.
+        let is_increment =
+            finding.code == &veritar_core::code::TAR_INCREMENTAL && finding.severity == Severity::Warning;
+        if is_increment && std::mem::replace(&mut has_reported_increment, true) {
+            continue;
+        }
         let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
         let message = format!("{prefix}{}{offset}: {}", finding.code.id, escaped_message(&finding.message));
         let message = escape_workflow_commands(message);

@@ -136,7 +136,7 @@ impl ShownArchive {
                 according_to: if verified.made().is_some() { "its content" } else { "its receipt" },
             }),
             files: verified.inventory.files,
-            content_bytes: verified.inventory.content_bytes,
+            content_bytes: if overview.bytes > 0 { overview.bytes } else { verified.inventory.content_bytes },
             oldest_file: overview.dates.and_then(|(oldest, _)| time(oldest)),
             newest_file: overview.dates.and_then(|(_, newest)| time(newest)),
             largest_directories: overview.directories.into_iter().map(share).collect(),

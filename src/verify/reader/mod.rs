@@ -3,21 +3,20 @@
 //! A *layer* is one level of compression or encryption. To *walk* an archive is to pass each member to a [`Sink`]. To
 //! *salvage* it is to continue after damage, instead of stopping there.
 
+mod collector;
 mod secrets;
 
 use std::io;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, Segment, SingleFile, Sink,
-    Treatment, VolumeLog, WalkOptions, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip,
-    no_members_finding, open_zipped_snapshot, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar,
-    walk_tar, walk_zip,
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Sink, Treatment, VolumeLog,
+    WalkOptions, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip, no_members_finding,
+    open_zipped_snapshot, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Budget, CappedFindings, Depth, Entry, Finding, Limits, Location, SecretProvider, sort_by_location};
+use veritar_core::{Budget, CappedFindings, Depth, Finding, Limits, Location, SecretProvider, sort_by_location};
 use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
     open_salvaged,
@@ -32,6 +31,7 @@ use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
 use crate::zip_copy::copy_checked_zip;
+use collector::FindingCollector;
 use secrets::CheckedSecrets;
 
 /// Reads `archive` and passes its members to `sink`.
@@ -543,59 +543,4 @@ fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileNa
 /// Whether a layer contains a tar header at any offset. The layer must be in memory, so that `peek` returns all of it.
 fn has_member(layer: &mut dyn Layer) -> io::Result<bool> {
     Ok(find_headers(layer.peek(1)?, &RawHeader::is_header).next().is_some())
-}
-
-/// Forwards all events to a sink, while it collects the findings and updates the progress.
-struct FindingCollector<'a> {
-    progress: &'a Progress,
-    sink: &'a mut dyn Sink,
-    findings: CappedFindings,
-}
-
-impl Sink for FindingCollector<'_> {
-    fn other_times(&mut self, times: veritar_core::OtherTimes) {
-        self.sink.other_times(times);
-    }
-
-    fn tar_type(&mut self, tar_type: u8) {
-        self.sink.tar_type(tar_type);
-    }
-
-    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        self.progress.add_member(entry.path);
-        self.sink.entry(entry)
-    }
-
-    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        self.sink.data(chunk)
-    }
-
-    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
-        self.sink.hole(bytes)
-    }
-
-    fn directory_listing(&mut self, bytes: &[u8]) {
-        self.sink.directory_listing(bytes);
-    }
-
-    fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        self.sink.excess(chunk)
-    }
-
-    fn skip_hole(&mut self) -> bool {
-        self.sink.skip_hole()
-    }
-
-    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        self.sink.end(is_complete)
-    }
-
-    fn segment(&mut self, segment: &Segment) {
-        self.sink.segment(segment);
-    }
-
-    fn finding(&mut self, finding: &Finding) {
-        self.sink.finding(finding);
-        self.findings.add(finding.clone());
-    }
 }

@@ -222,9 +222,14 @@ pub fn are_separate_archives(first: &ArchivePath, second: &ArchivePath) -> bool 
         return false;
     };
     let outcome = walked.settle().outcome;
+    let is_volume = outcome
+        .findings
+        .iter()
+        .any(|finding| [&code::TAR_NEXT_VOLUME, &code::TAR_UNSUPPORTED_TYPE].contains(&finding.code));
     let has_broken_layer = outcome.layers.iter().any(|layer| end_shown_by(&layer.findings) == Alone::Broken);
     match end_shown_by(&outcome.findings) {
         _ if has_broken_layer => head.begins_archive(),
+        _ if is_volume => false,
         Alone::Complete | Alone::Unknown => true,
         Alone::EndsBetweenMembers => false,
         // Volumes end at a block, and each can be compressed by itself.

@@ -26,6 +26,8 @@ pub struct SurveyRequest {
 /// A summary of what an archive holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Overview {
+    /// The size of all files, without the holes of sparse ones.
+    pub bytes: u64,
     /// The modification times of the oldest and the newest file, in seconds since 1970.
     pub dates: Option<(i64, i64)>,
     /// The largest directories, beginning with the largest. One is left out if a subdirectory has nearly all of its
@@ -45,6 +47,7 @@ pub(crate) struct Survey {
     /// The path of the current file, the size in its header, and the size so far.
     current: Option<(Vec<u8>, Option<u64>)>,
     bytes: u64,
+    total_bytes: u64,
     dates: Option<(i64, i64)>,
 }
 
@@ -58,6 +61,7 @@ impl Survey {
                 overview,
                 current: None,
                 bytes: 0,
+                total_bytes: 0,
                 dates: None,
             })
         })
@@ -97,6 +101,7 @@ impl Survey {
         // The holes of a sparse file take no space.
         if let Some((sizes, cluster)) = &mut self.overview {
             sizes.add(&path, self.bytes);
+            self.total_bytes = self.total_bytes.saturating_add(self.bytes);
             cluster.end();
         }
     }
@@ -115,6 +120,13 @@ impl Survey {
     pub(crate) fn into_overview(self) -> Option<Box<Overview>> {
         let (sizes, cluster) = self.overview?;
         let ((directories, files), (cluster, unread_cluster)) = (sizes.finish(), cluster.finish());
-        Some(Box::new(Overview { dates: self.dates, directories, files, cluster, unread_cluster }))
+        Some(Box::new(Overview {
+            bytes: self.total_bytes,
+            dates: self.dates,
+            directories,
+            files,
+            cluster,
+            unread_cluster,
+        }))
     }
 }

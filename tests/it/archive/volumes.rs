@@ -80,11 +80,8 @@ fn a_wrong_order_and_a_missing_volume_are_named() {
         assert!(shell.fails("veritar list --format sha256sum v[3-9]", 3, &[]).contains(&shell.ok("cd t; sha256sum d")));
     }
     shell.ok("tar -cf one.tar t/c; tar -cf two.tar t/a; gzip -k one.tar two.tar");
-    shell.fails("veritar list one.tar two.tar", 1, &["two.tar begins an archive"]);
-    shell.fails("veritar list one.tar.gz two.tar.gz", 1, &["two.tar.gz begins an archive"]);
-    let (encrypted, passphrase) = (at("kept/ucp-mke-3.4.5.tar.gpg"), passphrase());
-    let script = format!("cp {encrypted} copy; veritar list --passphrase-file {passphrase} {encrypted} copy");
-    shell.fails(&script, 1, &["list each archive separately"]);
+    shell.fails("veritar cat one.tar --volumes two.tar > out", 1, &["two.tar begins an archive"]);
+    assert_eq!(shell.ok("veritar list one.tar.gz two.tar.gz | grep -c ' t/'"), "2\n");
     assert_eq!(shell.fails("veritar list one.tar t/nothing", 4, &["volume t/nothing"]), "");
 }
 

@@ -120,7 +120,7 @@ fn folders_are_published_as_they_are_but_not_without_content() {
     let (code, text) = folder.back_up(&["--path", "lost"]);
     assert!(code == 1 && text.contains("tar/no-files"), "{text}");
     let (code, text) = folder.back_up(&["--path", "."]);
-    assert!(code == 2 && text.contains("is inside .,"), "{text}");
+    assert!(code == 2 && text.contains("backups is inside"), "{text}");
     // A damaged database in it counts.
     folder.shell("cp shop.db www; truncate -s 4096 www/shop.db");
     let (code, text) = folder.back_up(&["--path", "www"]);

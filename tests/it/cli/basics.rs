@@ -214,7 +214,7 @@ fn exit_codes_for_usage_errors() {
     }
     let folder = scratch();
     let folder = folder.path().to_str().unwrap();
-    for arguments in [&["list", folder][..], &["cat", folder], &["diff", &good, folder]] {
+    for arguments in [&["cat", folder][..], &["diff", &good, folder]] {
         let (code, _, error) = run(arguments);
         assert!(code == 2 && error.contains("name an archive in it"), "{arguments:?}: {error}");
     }

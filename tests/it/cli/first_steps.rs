@@ -47,3 +47,12 @@ fn a_required_pattern_needs_content() {
         assert_eq!(shell.run(&format!("set -f; veritar verify a.tgz --require {pattern}")).0, code, "{pattern}");
     }
 }
+
+#[test]
+fn an_emptied_path_does_not_replace_its_last_backup() {
+    let shell = Shell::new(SITE);
+    let backup = "veritar backup files site other/site --to to --unencrypted --keep-last 1";
+    shell.ok(&format!("{backup}; rm other/site/e"));
+    assert_ne!(shell.run(backup).0, 0);
+    shell.ok("tar -tf to/*.zst other/site/e");
+}

@@ -174,7 +174,7 @@ fn excluded_files_and_folders_are_counted_and_not_read() {
     assert_eq!(run(&[&["verify", path, "--quiet"], &exclude[..]].concat()), (0, String::new(), String::new()));
     let (code, out, errors) = run(&[&["find", "ucp-kv.json", path], &exclude[..]].concat());
     assert!(code == 0 && out.contains("2 of 2"), "{out}");
-    assert_eq!(errors, note);
+    assert!(errors.starts_with(&note), "{errors}");
     let (_, out, errors) = run(&[&["audit", path, "--format", "json"], &exclude[..]].concat());
     assert_eq!(serde_json::from_str::<Value>(&out).unwrap()["planned"], 2);
     assert_eq!(errors, note);

@@ -47,7 +47,7 @@ fn find_says_what_it_did_not_search() {
 #[test]
 fn unauthenticated_content_is_never_shown() {
     let shell = Shell::new(
-        r#"echo hunter2 > hunter2; seq 9999 > z; (umask 077; echo word > pass)
+        r#"(echo hunter2; seq 999) > hunter2; seq 9999 > z; (umask 077; echo word > pass)
         tar -c hunter2 z | gpg -q --batch -c -z0 --s2k-count 65536 --no-autostart --passphrase-file pass > a.tar.gpg"#,
     );
     let commands = ["show", "find --content 'hunt.r'", "find --salvage --nested --content 'hunt.r'"];
@@ -100,9 +100,20 @@ fn one_listing_has_all_archives_and_their_times() {
 fn an_incremental_archive_removes_only_deleted_files() {
     let shell = Shell::new("mkdir b d; for name in kept gone private; do echo $name > d/$name; done; chmod 644 d/*; sleep 0.1
         tar -g state -cf b/d-2020-01-01.tar d; sleep 0.1; rm d/gone; chmod 600 d/private; tar -g state -cf b/d-2020-01-02.tar d");
-    let removed = shell.ok(r#"veritar find '*' b --format jsonl | jq -r 'select(.change == "removed") | .path'"#);
+    let removed = shell.ok(r#"veritar find '*' b --format jsonl | jq -r 'select(.removed_in) | .path'"#);
     assert_eq!(removed, "d/gone\n");
     assert!(shell.ok("veritar find private b").contains("600"));
     let (_, changes, _) = shell.run("veritar diff b/*");
     assert!(changes.contains("d/gone") && !changes.contains("d/kept"), "{changes}");
+}
+
+#[test]
+fn a_renamed_directory_is_no_loss_but_the_archive_that_renames_it_is_needed() {
+    let shell = Shell::new(
+        "mkdir -p b d/old; echo 1 > d/old/file; pack() { sleep 0.1; tar -g state -cf b/d-$1.tar d; sleep 0.1; }
+        pack 2020-01-01; mv d/old d/new; pack 2020-01-02; echo 2 > d/more; pack 2020-01-03",
+    );
+    assert!(!shell.run("veritar diff b/*1.tar b/*2.tar").1.contains("d/old/file"));
+    shell.ok("veritar audit b --max-age 99999d; rm b/*2.tar");
+    assert!(shell.run("veritar audit b --max-age 99999d").1.contains("error[audit/chain-gap]"));
 }

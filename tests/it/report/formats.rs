@@ -222,7 +222,7 @@ fn github_gets_annotations_and_a_summary() {
     assert_eq!((&*hostile.0, &*hostile.1[1].1), ("warning", "entry/odd-name"));
     assert!(hostile.1[0].0 == "file" && hostile.1[0].1.starts_with("]]><b a=\"1\""), "{hostile:?}");
     let (kind, _, data) = commands.last().unwrap();
-    assert!(kind == "notice" && data.starts_with("FAIL 4 archives: 1 pass, 1 fail ("), "{text}");
+    assert!(kind == "notice" && data.starts_with("FAIL 3 archives: 1 pass, 1 fail ("), "{text}");
 
     // GitHub shows ten errors of a step.
     for number in 0..12 {

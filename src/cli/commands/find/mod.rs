@@ -116,6 +116,12 @@ impl FindArgs {
         if (self.content.is_some() || self.digest.is_some())
             && (self.archives.is_empty() || first.is_dir() || is_archive)
         {
+            if first.is_dir() && first.components().count() == 1 && !self.archives.is_empty() {
+                output::print_note(&format!(
+                    "searching the directory {0}; if you meant a member, write '**/{0}'",
+                    veritar_core::escaped_path(first)
+                ));
+            }
             let path = path_parser().parse_ref(
                 &clap::Command::default(),
                 None,
