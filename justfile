@@ -96,14 +96,14 @@ release: package
     files=target/release-files
     rm -rf $files && mkdir -p $files
     cp target/debian/*.deb target/debian/*.ddeb target/generate-rpm/*.rpm $files
-    tar --create --gzip --file $files/veritar-{{linux}}.tar.gz --owner 0 --group 0 --transform 's|^.*/|veritar/|' \
-        target/{{linux}}/symbols/veritar README.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
+    packaging/archive.sh target/{{linux}}/symbols/veritar {{linux}} $files
     cargo cyclonedx --format json --features object-store --override-filename veritar.cdx
-    mv veritar.cdx.json $files
+    mv veritar.cdx.json $files/veritar-{{linux}}.cdx.json
     rm -f fuzz/veritar.cdx.json src/*/veritar.cdx.json
     cd $files && sha256sum -- * > SHA256SUMS
     ../{{linux}}/symbols/veritar verify --rules none veritar-{{linux}}.tar.gz
 
-# build the container image, with podman or docker
+# build the container images, with podman or docker
 image:
     $(command -v podman || command -v docker) build --file packaging/container/Containerfile --tag veritar:0.1.0 .
+    $(command -v podman || command -v docker) build --file packaging/container/Containerfile --target tools --tag veritar:0.1.0-tools .

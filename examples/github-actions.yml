@@ -5,11 +5,7 @@ on:
   schedule:
     - cron: "17 6 * * *"
   workflow_dispatch:
-permissions:
-  # A private repository needs `actions: read` to upload the findings.
-  actions: read
-  contents: read
-  security-events: write
+permissions: {}
 jobs:
   verify:
     runs-on: [self-hosted, backups]
@@ -18,9 +14,4 @@ jobs:
         env:
           BACKUP_PASSPHRASE: ${{ secrets.BACKUP_PASSPHRASE }}
           VERITAR_PASSPHRASE_COMMAND: printenv BACKUP_PASSPHRASE
-        run: veritar verify /backups --format github --report sarif=veritar.sarif
-      - name: Show the findings under Security
-        if: always()
-        uses: github/codeql-action/upload-sarif@v4
-        with:
-          sarif_file: veritar.sarif
+        run: veritar verify /backups --max-age 26h --format github

@@ -5,7 +5,8 @@ verify-backups:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
-    - veritar verify /backups --passphrase-file "$BACKUP_PASSPHRASE" --report junit=veritar.xml
+    # This keeps the passphrase out of the log if the variable has the wrong type.
+    - veritar verify /backups --max-age 26h --passphrase-command 'cat "$BACKUP_PASSPHRASE" 2>/dev/null' --report junit=veritar.xml
   artifacts:
     when: always
     reports:

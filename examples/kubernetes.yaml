@@ -16,17 +16,16 @@ spec:
           restartPolicy: Never
           automountServiceAccountToken: false
           securityContext:
-            runAsNonRoot: true
-            runAsUser: 65532
-            # This group gives the user access to the mounted volumes.
-            fsGroup: 65532
+            # Only its owner can read what `veritar backup` wrote, and that is usually root. For another owner, set
+            # runAsUser and fsGroup to that user and group, and add `runAsNonRoot: true`.
+            runAsUser: 0
             seccompProfile:
               type: RuntimeDefault
           containers:
             - name: veritar
               # Build the image from packaging/container, and push it to your registry.
               image: registry.example.com/veritar:0.1.0
-              args: [verify, /backups, --passphrase-file, /run/secrets/veritar/passphrase]
+              args: [verify, /backups, --max-age, 26h, --passphrase-file, /run/secrets/veritar/passphrase]
               resources:
                 requests: { cpu: "1", memory: 256Mi }
                 limits: { memory: 1Gi }
@@ -46,4 +45,4 @@ spec:
             - name: passphrase
               secret:
                 secretName: backup-passphrase
-                defaultMode: 0440
+                defaultMode: 0400

@@ -118,6 +118,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     (
         "rustix::",
         &[
+            "io/platform/",
             "backup/command/",
             "backup/naming",
             "archive/pack",

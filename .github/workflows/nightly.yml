@@ -20,5 +20,6 @@ jobs:
           persist-credentials: false
           # `just released` builds earlier commits.
           fetch-depth: 0
+      - run: rustup component add rustfmt clippy
       - run: cargo install --locked just
       - run: just nightly

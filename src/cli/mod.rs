@@ -95,6 +95,15 @@ pub fn command() -> clap::Command {
 }
 
 fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
+    // These commands rely on namespaces, on the table of mounts, or on the identity of the machine.
+    let needs_linux =
+        matches!(args.command, Command::Backup(_) | Command::Prune(_) | Command::Rehearse(_) | Command::Restore(_));
+    if needs_linux && !cfg!(target_os = "linux") {
+        return Err(CliError::Usage(
+            "this command needs Linux; run it in a container or on a Linux machine".to_owned(),
+        ));
+    }
+
     let config = args.global.config.as_deref();
     match args.command {
         Command::Verify(args) => verify::run(&args, typed),

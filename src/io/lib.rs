@@ -42,6 +42,7 @@
 
 mod parallel;
 mod path;
+pub mod platform;
 mod sha256;
 mod source;
 #[cfg(feature = "tls")]

@@ -19,9 +19,9 @@ use std::process::{Child, ChildStdin, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use rustix::thread::{CapabilitySet, capabilities};
 use veritar_backup::isolated;
 use veritar_core::escaped_short;
+use veritar_io::platform;
 
 use super::work_dir::WorkDir;
 
@@ -66,10 +66,8 @@ pub(crate) fn missing_for_sandbox(programs: &[(&str, &str)]) -> Vec<String> {
         missing.push(format!("{name} is not installed (packages util-linux, mount and iproute2)"));
     }
 
-    let effective = capabilities(None).map(|sets| sets.effective).unwrap_or(CapabilitySet::empty());
-    let needed = [(CapabilitySet::SYS_ADMIN, "CAP_SYS_ADMIN"), (CapabilitySet::NET_ADMIN, "CAP_NET_ADMIN")];
     let lacking: Vec<&str> =
-        needed.into_iter().filter(|(capability, _)| !effective.contains(*capability)).map(|(_, name)| name).collect();
+        ["CAP_SYS_ADMIN", "CAP_NET_ADMIN"].into_iter().filter(|name| !platform::has_capability(name)).collect();
     if !lacking.is_empty() {
         let advice = if rustix::process::geteuid().is_root() {
             "run veritar on the host, or in a container with these capabilities"

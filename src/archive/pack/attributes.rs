@@ -5,11 +5,11 @@
 
 use std::ffi::{CStr, CString};
 use std::fs::File;
-use std::os::fd::AsRawFd as _;
 
 use rustix::fs::{fgetxattr, flistxattr, getxattr, listxattr};
 use rustix::io::Errno;
 use veritar_core::Attribute;
+use veritar_io::platform;
 
 use super::error::SkipReason;
 
@@ -30,10 +30,10 @@ impl AttributeReader {
     /// Returns the attributes of `file`, sorted by name, and calls `skip` for those that cannot be stored.
     ///
     /// `is_readable` is false for a file that was opened with `O_PATH`. Such a descriptor allows no attribute calls, so
-    /// the file is accessed through `/proc/self/fd`.
+    /// the file is accessed by a path.
     pub(super) fn read(&mut self, file: &File, is_readable: bool, skip: &mut dyn FnMut(SkipReason)) -> Vec<Attribute> {
         self.names.resize(MAX_XATTR_BYTES, 0);
-        let fd_path = CString::new(format!("/proc/self/fd/{}", file.as_raw_fd())).unwrap_or_default();
+        let fd_path = CString::new(platform::path_of(file).unwrap_or_default()).unwrap_or_default();
         let listed = match is_readable {
             true => flistxattr(file, &mut *self.names),
             false => listxattr(&fd_path, &mut *self.names),
@@ -57,7 +57,7 @@ impl AttributeReader {
             let value = match read {
                 Ok(bytes) => self.value.get(..bytes).unwrap_or_default(),
                 // The attribute has been removed since it was listed.
-                Err(Errno::NODATA) => continue,
+                Err(platform::NO_ATTRIBUTE) => continue,
                 Err(error) => {
                     skip(SkipReason::Attribute(name.to_bytes().to_vec(), error.to_string()));
                     continue;

@@ -11,6 +11,7 @@ use std::time::UNIX_EPOCH;
 
 use rustix::fs::{CWD, Dir, FileType, Mode, OFlags};
 use veritar_core::{EntryKind, Timestamp};
+use veritar_io::platform;
 
 use super::{OPEN_DIRECTORY, OPEN_FILE, OPEN_PATH};
 
@@ -56,7 +57,7 @@ impl FileStatus {
     }
 
     fn of(metadata: &Metadata) -> Self {
-        let kind = match FileType::from_raw_mode(metadata.mode()) {
+        let kind = match platform::file_type(metadata.mode()) {
             FileType::RegularFile => Some(EntryKind::File),
             FileType::Directory => Some(EntryKind::Directory),
             FileType::Symlink => Some(EntryKind::Symlink),
@@ -66,7 +67,7 @@ impl FileStatus {
             FileType::Socket | FileType::Unknown => None,
         };
         let is_device = matches!(kind, Some(EntryKind::Character | EntryKind::Block));
-        let device = (u64::from(rustix::fs::major(metadata.rdev())), u64::from(rustix::fs::minor(metadata.rdev())));
+        let device = platform::split_device(metadata.rdev());
         let time =
             |seconds, nanoseconds: i64| Timestamp { seconds, nanoseconds: nanoseconds.try_into().unwrap_or_default() };
         Self {

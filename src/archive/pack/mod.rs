@@ -35,9 +35,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{Advice, AtFlags, CWD, FileType, Mode, OFlags, RawDir};
+use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags};
 use rustix::io::Errno;
 use veritar_core::{Attribute, Entry, EntryKind, Timestamp};
+use veritar_io::platform;
 
 use crate::tar::Region;
 use crate::tar::write::write_sparse_header;
@@ -140,7 +141,6 @@ pub fn pack_all(
         attributes: AttributeReader::default(),
         header: Vec::new(),
         hard_links: HashMap::new(),
-        listing: Vec::with_capacity(LISTING_BYTES),
         summary: PackSummary::default(),
     };
 
@@ -167,11 +167,8 @@ pub fn pack_all(
 const OPEN_FILE: OFlags =
     OFlags::RDONLY.union(OFlags::NOFOLLOW).union(OFlags::NONBLOCK).union(OFlags::NOCTTY).union(OFlags::CLOEXEC);
 const OPEN_DIRECTORY: OFlags = OFlags::DIRECTORY.union(OPEN_FILE);
-/// The flags for links, pipes and devices. Opening a device with `O_PATH` has no side effects.
-const OPEN_PATH: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
-
-/// The size of the buffer for `getdents`.
-const LISTING_BYTES: usize = 64 << 10;
+/// The flags for links, pipes and devices.
+const OPEN_PATH: OFlags = platform::OPEN_HANDLE;
 
 /// The maximum number of attempts to open an entry whose type keeps changing.
 const MAX_OPEN_ATTEMPTS: u32 = 8;
@@ -225,7 +222,6 @@ struct Packer<'a, 'o> {
     header: Vec<u8>,
     /// The files that have several hard links, by device and inode.
     hard_links: HashMap<(u64, u64), LinkTarget>,
-    listing: Vec<u8>,
     summary: PackSummary,
 }
 
@@ -256,8 +252,8 @@ impl Packer<'_, '_> {
             settled::wait_until_settled(&directory).map_err(|error| PackError::read(&self.path, "stat", error))?;
         }
         let mut entries = Vec::new();
-        let mut listing = RawDir::new(&directory, self.listing.spare_capacity_mut());
-        while let Some(entry) = listing.next() {
+        let listing = directory.try_clone().and_then(|copy| Ok(Dir::new(copy)?));
+        for entry in listing.map_err(|error| PackError::read(&self.path, "list", error))? {
             let entry = match entry {
                 // The directory was removed after it was opened. `pack_tree` reports that when it finishes the
                 // directory.
@@ -396,7 +392,7 @@ impl Packer<'_, '_> {
             };
 
             let metadata = file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
-            let actual = FileType::from_raw_mode(metadata.mode());
+            let actual = platform::file_type(metadata.mode());
 
             // If the type has changed, the entry must be opened again with the right flags. That is not necessary if
             // both the old and the new type are opened with `O_PATH`.
@@ -494,7 +490,7 @@ impl Packer<'_, '_> {
             link,
             device: is_device.then(|| {
                 let device = metadata.rdev();
-                (u64::from(rustix::fs::major(device)), u64::from(rustix::fs::minor(device)))
+                platform::split_device(device)
             }),
             attributes: &attributes,
             ..Entry::new(&self.path, kind)
@@ -519,8 +515,7 @@ impl Packer<'_, '_> {
     /// Writes the data regions of a file, and the padding.
     fn write_content(&mut self, file: &File, size: u64, regions: &[Region]) -> Result<(), PackError> {
         if size > output::BUFFER_BYTES as u64 {
-            // This is only a hint, so errors do not matter.
-            let _ = rustix::fs::fadvise(file, 0, None, Advice::Sequential);
+            platform::expect_sequential_reads(file);
         }
         for region in regions {
             let mut copied = 0;

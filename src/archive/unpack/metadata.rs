@@ -1,11 +1,12 @@
 //! Decides which metadata of a member is restored, and sets it on a file.
 
 use std::cell::OnceCell;
-use std::os::fd::{AsRawFd as _, BorrowedFd};
+use std::os::fd::BorrowedFd;
 
 use rustix::fs::{AtFlags, Gid, Mode, Stat, Timespec, Timestamps, UTIME_OMIT, Uid, XattrFlags};
 use rustix::io::{Errno, Result};
 use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
+use veritar_io::platform;
 
 use super::acl;
 use super::problems::{MemberName, Problems, UnpackWarning};
@@ -258,7 +259,7 @@ impl Metadata {
     pub(super) fn initial_mode(&self) -> Mode {
         match &self.values {
             // Setting an attribute needs write permission.
-            Some(values) if values.attributes.is_empty() => Mode::from_raw_mode(values.mode & 0o777),
+            Some(values) if values.attributes.is_empty() => platform::permissions(values.mode & 0o777),
             _ => Mode::RUSR | Mode::WUSR,
         }
     }
@@ -312,9 +313,9 @@ impl Metadata {
 
         if values.kind != EntryKind::Symlink {
             let mode = self.allowed_mode(values, &status, problems);
-            let is_changed =
-                status.st_mode & MODE_BITS != mode && tolerate(file.set_mode(mode), UnpackWarning::ModeFailed)?;
-            if is_changed && file.status()?.st_mode & MODE_BITS != mode {
+            let is_changed = Mode::from_raw_mode(status.st_mode) != platform::permissions(mode)
+                && tolerate(file.set_mode(mode), UnpackWarning::ModeFailed)?;
+            if is_changed && Mode::from_raw_mode(file.status()?.st_mode) != platform::permissions(mode) {
                 problems.warn(UnpackWarning::ModeIgnored, &self.member);
             }
             for (name, list) in [(ACCESS_ACL, &values.access_acl), (DEFAULT_ACL, &values.default_acl)] {
@@ -374,7 +375,7 @@ impl FileHandle<'_> {
 
     /// Sets the mode. This must not be called for a symbolic link, which it would follow.
     fn set_mode(self, mode: u32) -> Result<()> {
-        let mode = Mode::from_raw_mode(mode);
+        let mode = platform::permissions(mode);
         match self {
             Self::Open(file) => rustix::fs::fchmod(file, mode),
             Self::Named(parent, name) => rustix::fs::chmodat(parent, name, mode, AtFlags::empty()),
@@ -385,7 +386,7 @@ impl FileHandle<'_> {
         match self {
             Self::Open(file) => rustix::fs::fsetxattr(file, attribute, value, XattrFlags::empty()),
             Self::Named(parent, name) => {
-                let path = [format!("/proc/self/fd/{}/", parent.as_raw_fd()).as_bytes(), name].concat();
+                let path = [&platform::path_of(parent)?, name].join(&b'/');
                 rustix::fs::lsetxattr(&*path, attribute, value, XattrFlags::empty())
             }
         }

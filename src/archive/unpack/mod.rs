@@ -29,6 +29,7 @@ use bytes::Bytes;
 use rustix::fs::{AtFlags, FileType, Mode};
 use rustix::io::Errno;
 use veritar_core::{Entry, EntryKind, Limits, base_name, escaped_short, known_size, parent_path, to_u64};
+use veritar_io::platform;
 
 use deferred::{Deferred, Directory, Symlink};
 use metadata::{FileHandle, Metadata, MetadataReader};
@@ -262,7 +263,7 @@ impl Unpacker {
     /// # Errors
     /// Fails if the directory cannot be created.
     pub fn reserve_directory(&mut self, path: &[u8], mode: u32) -> Result<(), UnpackError> {
-        let created = self.create_parents(path).and_then(|()| self.create_directory(path, Mode::from_raw_mode(mode)));
+        let created = self.create_parents(path).and_then(|()| self.create_directory(path, platform::permissions(mode)));
         match created {
             Ok(directory) => {
                 directory.has_children = true;
@@ -468,13 +469,7 @@ impl Unpacker {
         let created = with_parent(&self.root, path, |parent, name| {
             let major = u32::try_from(major).map_err(|_| Errno::OVERFLOW)?;
             let minor = u32::try_from(minor).map_err(|_| Errno::OVERFLOW)?;
-            match rustix::fs::mknodat(
-                parent,
-                name,
-                file_type,
-                Mode::RUSR | Mode::WUSR,
-                rustix::fs::makedev(major, minor),
-            ) {
+            match platform::create_node(parent, name, file_type, rustix::fs::makedev(major, minor)) {
                 // The FUSE driver of exFAT creates a regular file instead, which the kernel reports as an I/O error.
                 Err(Errno::IO) if rustix::fs::unlinkat(parent, name, AtFlags::empty()).is_ok() => {
                     return Err(Errno::OPNOTSUPP);

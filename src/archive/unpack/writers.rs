@@ -18,6 +18,7 @@ use bytes::Bytes;
 use rustix::fs::{AtFlags, OFlags};
 use rustix::process::{Resource, getrlimit};
 use veritar_core::{parent_path, to_u64};
+use veritar_io::platform;
 
 use super::UnpackOptions;
 use super::metadata::{FileHandle, Metadata};
@@ -226,9 +227,7 @@ impl WriterThread {
 /// Whether a sync of the entire file system is known to write all files and to report their errors. A network file
 /// system may report a full disk only when the file itself is closed or synced.
 fn is_local_file_system(directory: &OwnedFd) -> bool {
-    // The type of this field depends on the architecture, and only its low 32 bits are used.
-    let magic = rustix::fs::fstatfs(directory).map(|status| status.f_type as u32);
-    magic.is_ok_and(|magic| LOCAL_FILE_SYSTEMS.contains(&magic))
+    platform::file_system_magic(directory).is_some_and(|magic| LOCAL_FILE_SYSTEMS.contains(&magic))
 }
 
 /// Carries out the steps of one thread.

@@ -19,12 +19,13 @@ use std::time::SystemTime;
 use rustix::fs::{AtFlags, CWD, Mode, OFlags};
 use thiserror::Error;
 use veritar_core::escaped_path;
+use veritar_io::platform;
 
 use super::file_clock;
 use super::mounts::{self, Mount};
 
 /// These flags open a directory entry of any type without reading it and without following a symbolic link.
-const OPEN_ENTRY: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
+const OPEN_ENTRY: OFlags = platform::OPEN_HANDLE;
 
 /// A reason to doubt that the command created a path. Such a path must not be deleted.
 #[derive(Debug, Error)]

@@ -8,11 +8,11 @@ use std::ffi::CString;
 use std::fs::File;
 use std::io::{self, Read as _, Write};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use veritar_archive::{DatabaseFile, DatabaseLimits, DatabaseSnapshot, PackError};
 use veritar_core::{Limits, escaped_path};
+use veritar_io::platform;
 use veritar_probe::{DatabaseLog, LogKind, LogReader};
 
 use crate::context::BackupContext;
@@ -60,7 +60,7 @@ pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) ->
 
 fn open_parent(path: &Path) -> io::Result<(File, CString)> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let parent = File::options().read(true).custom_flags(libc::O_PATH | libc::O_DIRECTORY).open(parent)?;
+    let parent = File::from(rustix::fs::open(parent.join("."), platform::OPEN_HANDLE, rustix::fs::Mode::empty())?);
     Ok((parent, CString::new(path.file_name().unwrap_or_default().as_bytes())?))
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use rustix::fs::{AtFlags, Mode};
 use veritar_history::document::Receipt;
+use veritar_io::platform;
 use veritar_io::{ReadAt, SizedFile};
 use veritar_verify::HashAlgorithms;
 
@@ -61,7 +62,7 @@ impl Files for Dir {
     fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
         let file = self.open_file(name)?;
         // This asks the kernel to drop the cached pages. It is only advice, and some file systems ignore it.
-        let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
+        let _ = platform::drop_cached_pages(&file);
         Ok(Box::new(file))
     }
 
@@ -220,9 +221,7 @@ impl HiddenArchive {
         }
 
         // The cached pages are dropped, so that the data really comes from the disk.
-        rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)
-            .map_err(io::Error::from)
-            .map_err(io_error())?;
+        platform::drop_cached_pages(&file).map_err(io::Error::from).map_err(io_error())?;
         if let Err(reason) = compare_read_back(&mut file, written, receipt).map_err(io_error())? {
             return self.rejected(reason);
         }

@@ -13,9 +13,8 @@ use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{
-    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, pidfd_open, waitid,
-};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid};
+use veritar_io::platform;
 use zeroize::Zeroizing;
 
 use super::command::{Command, EnvValue};
@@ -91,11 +90,10 @@ impl ChildProcess {
         })?;
 
         let pid = Pid::from_child(&child);
-        let pidfd = pidfd_open(pid, PidfdFlags::empty()).ok();
+        let pidfd = platform::watch_process(pid);
         let stdout = child.stdout.take();
         if let Some(stdout) = &stdout {
-            // This can fail, because unprivileged users may have a lower limit. The default size also works.
-            let _ = rustix::pipe::fcntl_setpipe_size(stdout, PIPE_BYTES);
+            platform::enlarge_pipe(stdout, PIPE_BYTES);
         }
 
         let input = command.stdin.as_ref().map(|secret| Zeroizing::new(secret.reveal().to_vec()));

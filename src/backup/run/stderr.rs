@@ -13,7 +13,6 @@ use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::pipe::{PipeFlags, pipe_with};
 use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
@@ -45,7 +44,8 @@ pub(super) struct StderrReader {
 
 impl StderrReader {
     pub(super) fn start(stderr: ChildStderr, redactor: Redactor) -> std::io::Result<Self> {
-        let (quit_receiver, quit) = pipe_with(PipeFlags::CLOEXEC)?;
+        let (quit_receiver, quit) =
+            std::io::pipe().map(|(reader, writer)| (OwnedFd::from(reader), OwnedFd::from(writer)))?;
         let (sender, lines) = sync_channel(MAX_QUEUED_LINES);
         let started = Instant::now();
         let last_activity = Arc::new(AtomicU64::new(0));

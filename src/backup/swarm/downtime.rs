@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::{Deserialize, Serialize};
 use veritar_core::Secret;
+use veritar_io::platform;
 use zeroize::Zeroizing;
 
 use super::node::NodeDirectory;
@@ -229,7 +230,7 @@ impl Helper {
 /// it.
 pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Result<(), BackupError> {
     // The process is renamed, so that `killall veritar` does not also kill the helper.
-    let _ = rustix::thread::set_name(c"restart-engine");
+    platform::name_thread(c"restart-engine");
     let input = io::stdin();
     let plan = RestartPlan::read_from(&input)
         .map_err(|error| BackupError::Usage(format!("only veritar itself runs this command: {error}")))?;

@@ -26,10 +26,10 @@ use std::io::{self, BufWriter, Seek as _, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 use veritar_archive::{PackError, PackOptions, PackSummary, estimate_size, pack};
 use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_io::platform;
 
 use crate::context::BackupContext;
 use crate::docker::{EngineInfo, NodeState};
@@ -323,8 +323,7 @@ impl InspectedNode {
         let directory = self.spool_directory();
         let reserve = || {
             let file = tempfile::tempfile_in(directory)?;
-            match rustix::fs::fallocate(&file, FallocateFlags::KEEP_SIZE, 0, self.expected_bytes + ENGINE_RESERVE_BYTES)
-            {
+            match platform::reserve_space(&file, self.expected_bytes + ENGINE_RESERVE_BYTES) {
                 // Not every file system can reserve space.
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(file),
                 Err(error) => Err(io::Error::from(error)),

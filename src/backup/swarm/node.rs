@@ -145,7 +145,7 @@ impl FileLock {
         let major = u32::from_str_radix(numbers.next()?, 16).ok()?;
         let minor = u32::from_str_radix(numbers.next()?, 16).ok()?;
         let inode = numbers.next()?.parse().ok()?;
-        Some(Self { process: process.parse().ok()?, device: rustix::fs::makedev(major, minor), inode })
+        Some(Self { process: process.parse().ok()?, device: rustix::fs::makedev(major, minor) as _, inode })
     }
 }
 

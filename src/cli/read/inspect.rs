@@ -195,8 +195,7 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
     let mut has_reported_increment = false;
     for finding in findings {
         // Each directory of an incremental archive has this warning.
-        let is_increment =
-            finding.code == &veritar_core::code::TAR_INCREMENTAL && finding.severity == Severity::Warning;
+        let is_increment = finding.code == &code::TAR_INCREMENTAL && finding.severity == Severity::Warning;
         if is_increment && std::mem::replace(&mut has_reported_increment, true) {
             continue;
         }

@@ -3,7 +3,7 @@
 //! The standard library hides both cases, so a verdict would be lost without an error. It replaces a closed descriptor
 //! with `/dev/null` before `main` starts, and it ignores the error from writing to a read-only descriptor. The check
 //! therefore runs in a function that the loader calls even earlier.
-#![expect(unsafe_code, reason = "the loader finds the function by the section it is in")]
+#![cfg_attr(target_os = "linux", expect(unsafe_code, reason = "the loader finds the function by the section it is in"))]
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -7,6 +7,7 @@ use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
+#[cfg(target_os = "linux")]
 use landlock::{
     ABI, Access as _, AccessFs, AccessNet, CompatLevel, Compatible as _, Ruleset, RulesetAttr as _,
     RulesetCreatedAttr as _, RulesetError, Scope, path_beneath_rules,
@@ -18,6 +19,7 @@ use super::process::{Confined, Streams, system_command};
 /// PostgreSQL needs a user that `/etc/passwd` lists.
 pub(super) const NOBODY: u32 = 65_534;
 const USER_DATABASE: [&str; 3] = ["/etc/passwd", "/etc/group", "/etc/nsswitch.conf"];
+#[cfg(target_os = "linux")]
 const NEWEST_ABI: ABI = ABI::V6;
 
 /// Standard output is a socket. It closes when the program has ended, or if veritar is killed.
@@ -39,18 +41,19 @@ pub(super) fn start(
         command.uid(user).gid(user);
     }
 
+    let readable: Vec<_> = mounts.iter().filter_map(Mount::readable_path).chain(USER_DATABASE.map(Path::new)).collect();
+    let writable: Vec<_> = mounts.iter().filter_map(Mount::writable_path).collect();
     // Landlock restricts one thread, and the processes that it starts.
     let start = || {
-        restrict_thread(mounts).map_err(io::Error::other)?;
+        restrict_thread(&readable, &writable).map_err(io::Error::other)?;
         Confined::spawn(command)
     };
     std::thread::scope(|scope| scope.spawn(start).join()).map_err(|_| io::Error::other("a thread panicked"))?
 }
 
 /// This also sets `no_new_privs`, even on a kernel without Landlock.
-fn restrict_thread(mounts: &[Mount]) -> Result<(), RulesetError> {
-    let readable = mounts.iter().filter_map(Mount::readable_path).chain(USER_DATABASE.map(Path::new));
-    let writable = mounts.iter().filter_map(Mount::writable_path);
+#[cfg(target_os = "linux")]
+fn restrict_thread(readable: &[&Path], writable: &[&Path]) -> Result<(), RulesetError> {
     Ruleset::default()
         .handle_access(AccessFs::from_all(NEWEST_ABI))?
         .handle_access(AccessNet::from_all(NEWEST_ABI))?
@@ -63,6 +66,7 @@ fn restrict_thread(mounts: &[Mount]) -> Result<(), RulesetError> {
 }
 
 /// Lists what a program can still reach on this kernel.
+#[cfg(target_os = "linux")]
 pub(super) fn not_isolated() -> Vec<&'static str> {
     let strict = || Ruleset::default().set_compatibility(CompatLevel::HardRequirement);
     let files = if strict().handle_access(AccessFs::Truncate).is_ok() { "the metadata of files" } else { "files" };
@@ -74,4 +78,14 @@ pub(super) fn not_isolated() -> Vec<&'static str> {
         "other processes"
     };
     vec![files, network, "Unix sockets and shared memory", processes]
+}
+
+#[cfg(not(target_os = "linux"))]
+fn restrict_thread(_readable: &[&Path], _writable: &[&Path]) -> Result<(), &'static str> {
+    Err("confining a program needs Linux")
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn not_isolated() -> Vec<&'static str> {
+    vec!["everything"]
 }

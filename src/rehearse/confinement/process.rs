@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use veritar_backup::isolated;
+use veritar_io::platform;
 
 use super::output::Tail;
 use super::watch::{POLL_INTERVAL, Watch};
@@ -83,7 +84,7 @@ impl Confined {
     fn entering_command(caller: Caller, arguments: &[OsString]) -> Command {
         let mut command = system_command(if caller == Caller::Root { "unshare" } else { "sh" });
         // The shell starts before it has a user ID, and so loses its capabilities. With `no_new_privs`, that is final.
-        let keep_capabilities = rustix::thread::no_new_privs().unwrap_or_default().then_some("--keep-caps");
+        let keep_capabilities = platform::has_no_new_privileges().then_some("--keep-caps");
         match caller {
             Caller::Root => {
                 command.arg("--user").args(keep_capabilities).args(["sh", "-c", ENTER, "enter", "root", CONFINE])

@@ -40,7 +40,7 @@ const DIRECTORIES: &[&str] =
     &["/backups", "/etc/veritar", "/var/lib/veritar", "/var/lib/node_exporter", "/var/lib/docker", "/media/usb"];
 
 /// `.ci/run` runs the README's commands with cargo.
-const CARGO: &str = "#!/bin/sh\n[ \"$1 $2\" = 'run --' ] || exit 0\nshift 2\nexec veritar \"$@\"\n";
+const CARGO: &str = "#!/bin/sh\n[ \"$1 $4\" = 'run --' ] || exit 0\nshift 4\nexec veritar \"$@\"\n";
 
 /// The README, and all pages of the book.
 fn pages() -> Vec<PathBuf> {

@@ -4,3 +4,4 @@ mod docs;
 pub mod examples;
 mod instructions;
 mod packaging;
+mod installation;

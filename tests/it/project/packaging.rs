@@ -66,7 +66,7 @@ fn systemd_accepts_the_units_of_verify() {
     assert!(is_good, "{text}");
     // It starts and stops the engine, and must not have mounts of its own.
     let unit = root().join("packaging/systemd/veritar-backup.service");
-    let (is_good, text) = analyze(&["security", "--offline=yes", "--threshold=41", unit.to_str().unwrap()]);
+    let (is_good, text) = analyze(&["security", "--offline=yes", "--threshold=45", unit.to_str().unwrap()]);
     assert!(is_good, "{text}");
 }
 

@@ -28,6 +28,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, RenameFlags};
 use rustix::io::Errno;
 use veritar_core::{escaped_short, to_u64};
+use veritar_io::platform;
 
 use super::metadata::FileHandle;
 use super::paths::{self, OPEN_DIRECTORY, names_in, remove_tree};
@@ -198,7 +199,7 @@ impl Staging {
             remove_tree(self.directory.handle(), name).map_err(staging_error)?;
         }
         let tree = self.path_in_tree(b"");
-        unpacker.reserve_directory(&tree, unpacker.metadata.implied_directory_mode().as_raw_mode())?;
+        unpacker.reserve_directory(&tree, unpacker.metadata.implied_directory_mode().as_raw_mode() as _)?;
         if self.missing.is_empty() {
             unpacker.held_back_directories.push(tree);
         }
@@ -217,7 +218,7 @@ impl Staging {
         if self.missing.is_empty() {
             journal::write(staging, &self.open_tree()?)?;
         }
-        rustix::fs::syncfs(staging)?;
+        platform::sync_file_system(staging)?;
 
         let mut state = self.lock();
         if *state != StagingState::Open {
@@ -528,7 +529,7 @@ fn move_entry(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name: &CStr) -> rus
 fn rename_without_replacing(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name: &CStr) -> rustix::io::Result<()> {
     match rustix::fs::renameat_with(from, name, to, new_name, RenameFlags::NOREPLACE) {
         // NFS and old kernels do not support the flag.
-        Err(Errno::INVAL | Errno::NOSYS) => match paths::status(to, new_name) {
+        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => match paths::status(to, new_name) {
             Err(Errno::NOENT) => rustix::fs::renameat(from, name, to, new_name),
             Ok(_) => Err(Errno::EXIST),
             Err(error) => Err(error),

@@ -34,6 +34,9 @@ fn examples_are_valid_and_verify_backups() {
         let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
         fs::copy(&archive, backups.join("good.tar.gpg")).unwrap();
         let secret = if *is_file { passphrase() } else { fs::read_to_string(passphrase()).unwrap() };
+        // The sample backup is from 2021.
+        assert_eq!(run(&commands, folder.path(), &backups, variable, &secret).status.code(), Some(1), "{name}");
+        let commands = commands.replace("26h", "99999d");
         let verify = || run(&commands, folder.path(), &backups, variable, &secret);
         let output = verify();
         let complaint = String::from_utf8_lossy(&output.stderr);

@@ -1,0 +1,3 @@
+# The label in examples/github-actions.yml.
+self-hosted-runner:
+  labels: [backups]
