@@ -320,7 +320,9 @@ impl DumpContents {
     }
 
     fn add_mysql_comment(&mut self, text: &[u8], offset: u64) {
-        if text.starts_with(b"MySQL dump ") || text.starts_with(b"MariaDB dump ") {
+        // The programs state their version here. Other words are a comment by someone else.
+        let version = text.strip_prefix(b"MySQL dump ").or_else(|| text.strip_prefix(b"MariaDB dump "));
+        if version.is_some_and(|version| !version.first().is_some_and(u8::is_ascii_alphabetic)) {
             self.expect_marker(EndMarker::Mysql, offset);
         } else if text.starts_with(b"Dump created by MySQL pump utility") {
             self.expect_marker(EndMarker::MysqlPump, offset);

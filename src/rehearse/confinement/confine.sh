@@ -1,9 +1,9 @@
 # Builds a file system that has only the given mounts, and runs a program there without any privileges. This is the
 # first process of new namespaces, so all other processes in them end with it.
-# Usage: confine.sh NEW_ROOT USER_ID|same [SOURCE TARGET OPTIONS]... -- PROGRAM ARGUMENT...
+# Usage: confine.sh NEW_ROOT USER_ID|same keep-ids|hide-ids [SOURCE TARGET OPTIONS]... -- PROGRAM ARGUMENT...
 set -eu
-root=$1 user=$2
-shift 2
+root=$1 user=$2 ids=$3
+shift 3
 
 # The program may create directories and links here, such as the locations of tablespaces.
 umask 0
@@ -33,6 +33,11 @@ while [ "$1" != -- ]; do
 done
 shift
 
+if [ "$ids" = keep-ids ]; then
+    mkdir "$root/.inner"
+    mount -n --rbind "$root" "$root/.inner"
+fi
+
 cd "$root"
 enter=
 if pivot_root . .host 2>/dev/null; then
@@ -50,9 +55,16 @@ umask 077
 
 identity=
 [ "$user" = same ] || identity="--reuid=$user --regid=$user --clear-groups"
-# In a further user namespace without any IDs, the program has no capabilities. It can neither change the mounts nor
-# create namespaces. It sees itself as the user 65534, so PostgreSQL does not take it for root.
-$enter setsid setpriv $identity --no-new-privs unshare --user \
+# Either way, the program has no capabilities, and can neither change the mounts nor create namespaces.
+if [ "$ids" = keep-ids ]; then
+    # Linux refuses new user namespaces after `chroot`.
+    enter='chroot .inner'
+    restrict='--inh-caps=-all --bounding-set=-all --securebits=+noroot,+noroot_locked'
+else
+    # In a user namespace without any IDs, the program sees itself as 65534, so PostgreSQL does not take it for root.
+    restrict='unshare --user'
+fi
+$enter setsid setpriv $identity --no-new-privs $restrict \
     sh -c 'cd /rehearsal && unset OLDPWD && echo confined && exec "$@"' sh "$@"
 # This line keeps the shell from replacing itself with the program.
 exit $?

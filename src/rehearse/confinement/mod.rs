@@ -71,11 +71,12 @@ exec "$@" 3<&- >/dev/null
 pub(super) struct Invocation {
     variables: Vec<OsString>,
     words: Vec<OsString>,
+    keeps_ids: bool,
 }
 
 impl Invocation {
     pub(super) fn new(program: impl Into<OsString>) -> Self {
-        Self { variables: Vec::new(), words: vec![program.into()] }
+        Self { variables: Vec::new(), words: vec![program.into()], keeps_ids: false }
     }
 
     pub(super) fn arguments(mut self, arguments: impl IntoIterator<Item = impl Into<OsString>>) -> Self {
@@ -96,6 +97,11 @@ impl Invocation {
         if prefix == Path::new("/usr") { self } else { self.variable("LD_LIBRARY_PATH", prefix.join("lib")) }
     }
 
+    /// Gives the program valid user and group IDs, which `chown` needs. It may then appear to be root.
+    pub(super) fn keeping_ids(self) -> Self {
+        Self { keeps_ids: true, ..self }
+    }
+
     /// Makes a server receive `signal` when its standard input closes.
     pub(super) fn until_input_ends(mut self, signal: &str) -> Self {
         self.words.splice(0..0, ["sh", "-c", UNTIL_INPUT_ENDS, signal].map(OsString::from));
@@ -103,7 +109,7 @@ impl Invocation {
     }
 
     fn into_words(self, home: &Path) -> Vec<OsString> {
-        let Self { variables, words } = self.variable("HOME", home).variable("TMPDIR", home);
+        let Self { variables, words, .. } = self.variable("HOME", home).variable("TMPDIR", home);
         ["env".into()].into_iter().chain(variables).chain(words).collect()
     }
 }
@@ -192,6 +198,7 @@ impl Confinement {
 
     /// Starts a program in a new sandbox.
     pub(super) fn start(&self, invocation: Invocation) -> Result<(Confined, Streams), Failure> {
+        let ids = if invocation.keeps_ids { "keep-ids" } else { "hide-ids" };
         let words = invocation.into_words(&self.home());
         if self.isolation == Isolation::Container {
             return container::start(&words, &self.mounts, &self.home(), self.other_user()).map_err(|error| {
@@ -203,7 +210,7 @@ impl Confinement {
         }
 
         let user = self.other_user().map_or_else(|| "same".to_owned(), |user| user.to_string());
-        let mut arguments = vec![self.directory.join("root").into_os_string(), user.into()];
+        let mut arguments = vec![self.directory.join("root").into_os_string(), user.into(), ids.into()];
         arguments.extend(self.mounts.iter().flat_map(Mount::arguments));
         arguments.push("--".into());
         arguments.extend(words);

@@ -79,6 +79,11 @@ impl<'a> Server<'a> {
             .arguments(SERVER_OPTIONS)
             .arguments(option)
             .until_input_ends("TERM");
+        // For the second trigger of a table, MariaDB copies a file together with its owner.
+        let server = match installation.version.product {
+            Product::Mariadb => server.keeping_ids().arguments(["--user=root"]),
+            Product::Mysql => server,
+        };
         let (process, Streams { input: control, errors, .. }) = confinement.start(server)?;
 
         let (sender, receiver) = mpsc::channel();

@@ -29,6 +29,7 @@ delimiter //
 create definer = app function twice(x int) returns int deterministic begin declare y int; set y = x--x; return y; end//
 create procedure tidy() begin prepare s from 'do 1'; execute s; delete from goods; end//
 create trigger copied after insert on child for each row begin insert into goods values (new.id); end//
+create trigger second before update on child for each row set new.id = 1//
 create definer = app view doubled as select twice(x) n from goods//
 SQL
 "#;
@@ -134,4 +135,16 @@ fn sqlite_dumps_pass_only_if_sqlite_loads_them() {
         sqlite3 -bail copy < db.sql 2> log || verdict db.sql"#
 ));
     assert_eq!(out, "0\n2\n2\n1 rehearse/sql-error\n");
+}
+
+#[test]
+fn only_the_header_of_mysqldump_promises_an_end_marker() {
+    for (header, code) in [("10.13", 1), ("of the shop", 0)] {
+        let shell = Shell::new("");
+        shell.write(
+            "a.sql",
+            format!("-- MySQL dump {header}\nCREATE TABLE `t` (`x` int);\nINSERT INTO `t` VALUES (1);\n").as_bytes(),
+        );
+        assert_eq!(shell.run("veritar verify --allow-unknown a.sql").0, code, "{header}");
+    }
 }
