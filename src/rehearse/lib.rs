@@ -456,6 +456,7 @@ mod tests {
         read.limits = read.limits.adjusted(|limits| limits.extracted_bytes = max_bytes as u64);
         let work_parent = directory.path().to_owned();
         let options = RehearsalOptions {
+            is_disposable: false,
             work_parent,
             dockerd: Vec::new(),
             with_ucp: true,

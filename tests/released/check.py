@@ -19,6 +19,7 @@ that file lists a difference that no longer exists.
 
 import collections
 import concurrent.futures
+import functools
 import json
 import os
 import pathlib
@@ -147,6 +148,7 @@ def listed_values(completions, parent):
     return {word for before, _, word in pairs if before == parent and not word.startswith("-")}
 
 
+@functools.cache
 def accepts(line):
     """Returns whether today's program can parse a line from `options`. The command itself is not run."""
     # With `=`, a flag refuses the value instead of leaving it to a positional argument.
