@@ -95,7 +95,7 @@ pub enum PartStatus {
     Present,
     /// There is no archive.
     Missing,
-    /// The part's newest archive is older than the other parts by more than [`AuditOptions::max_distance`].
+    /// The part's newest archive is older than the other parts by more than [`crate::AuditOptions::max_distance`].
     Stale,
     /// The archive failed.
     Damaged,

@@ -341,6 +341,8 @@ mod tests {
                 let mut product = backup_of(&path, if exists_before { None } else { Some(script) });
                 let result = back_up(&mut product, &options(target.path()), &context(), &mut KnownSecrets::default());
 
+                // An ordinary file that no command has written is packed.
+                let suffix = if exists_before && suffix.is_empty() { ".tar" } else { suffix };
                 let archive = &result.receipt.archive;
                 assert!(archive.ends_with(&format!("-1631549510+0000{suffix}")), "{name}, {script}: {archive}");
                 assert_eq!(result.receipt.family, command_series("shop"));

@@ -46,7 +46,7 @@ fn mariadb_steps_restore_what_the_rehearsal_does() {
     let all = [
         "shop",
         "--databases shop",
-        "--compatible=ansi shop",
+        "--skip-quote-names shop",
         "--skip-extended-insert -c --replace shop",
         "--all-databases --flush-privileges",
     ];
