@@ -17,7 +17,7 @@ use super::SkippedFile;
 use super::grouping::{File, Group};
 
 /// The suffixes of logs, listings, checksums, signatures and other files that only describe an archive.
-const DESCRIBING_SUFFIXES: [&str; 20] = [
+const DESCRIBING_SUFFIXES: [&str; 26] = [
     "asc",
     "b3",
     "err",
@@ -29,14 +29,20 @@ const DESCRIBING_SUFFIXES: [&str; 20] = [
     "lock",
     "log",
     "lst",
+    "manifest",
     "md5",
     "md5sum",
+    "meta",
+    "minisig",
     "par2",
     "sha1",
+    "sha1sum",
     "sha256",
     "sha256sum",
     "sha512",
+    "sha512sum",
     "sig",
+    "toc",
     "txt",
 ];
 

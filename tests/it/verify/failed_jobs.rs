@@ -58,7 +58,9 @@ fn a_search_does_not_skip_archives_that_ransomware_has_replaced() {
             let code = exit_after(&format!("{ENCRYPT} < b/good.tar.gz > b/{archive}.{suffix}"));
             assert!(matches!(code, 1 | 3), "{archive}.{suffix}: {code}");
         }
-        assert_eq!(exit_after(&format!("seq 99 > b/{archive}.log")), 0, "{archive}");
+        for suffix in ["log", "meta", "toc"] {
+            assert_eq!(exit_after(&format!("seq 99 > b/{archive}.{suffix}")), 0, "{archive}.{suffix}");
+        }
     }
     assert_eq!(exit_after("seq 99 > b/good.tar.gz.notes"), 0);
 }
