@@ -32,7 +32,11 @@ pub(super) fn chains<'i>(receipts: impl Iterator<Item = &'i Receipt>) -> Vec<Rc<
     for links in receipts.chunk_by(|_, next| next.is_incremental()) {
         let Some((base, increments)) = links.split_first() else { continue };
         let content_bytes = links.iter().filter_map(|link| link.content_size()).fold(0, u64::saturating_add);
-        let chain = Rc::new(Chain { base, content_bytes, losses: base.loss_evidence_with(increments) });
+        let mut losses = base.loss_evidence_with(increments);
+        if base.is_incremental() {
+            losses.set_lacks_base();
+        }
+        let chain = Rc::new(Chain { base, content_bytes, losses });
         chains.extend(std::iter::repeat_n(chain, links.len()));
     }
     chains

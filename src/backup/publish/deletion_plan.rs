@@ -13,6 +13,7 @@
 //! series`, for example to accept a new host name or a new secret.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use veritar_history::Loss;
 use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller};
@@ -140,7 +141,7 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 
     // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
-    let chains = chains(counted.iter().map(|archive| &archive.receipt));
+    let chains = chains_of_counted(&archives);
     for ((archive, chain), mut reasons) in counted.into_iter().zip(chains).zip(by_policy).rev() {
         if archive.condition == ArchiveCondition::NotWritten {
             continue;
@@ -175,6 +176,14 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
 
     add_suspect_and_obsolete(&mut plan, archives);
     plan
+}
+
+/// Returns the chain of each counted archive. A full backup that is missing or damaged still begins a chain, because
+/// its incremental backups do not belong to the chain before it.
+fn chains_of_counted<'i>(archives: &[&'i StoredArchive]) -> Vec<Rc<Chain<'i>>> {
+    let passed = || archives.iter().copied().filter(|archive| archive.receipt.has_passed());
+    let chains = chains(passed().map(|archive| &archive.receipt));
+    passed().zip(chains).filter(|(archive, _)| archive.is_counted()).map(|(_, chain)| chain).collect()
 }
 
 /// Adds the archives whose files are suspect or missing to `plan`. Its list of kept archives must be complete.

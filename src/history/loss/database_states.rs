@@ -23,6 +23,8 @@ pub(super) struct DatabaseStates {
     may_have_more_with_data: bool,
     /// Whether the receipt may have left out empty dumps or databases.
     pub(super) may_have_more_empty: bool,
+    /// Whether these are only the dumps and databases that have changed since an unknown full backup.
+    pub(super) lacks_base: bool,
 }
 
 impl DatabaseStates {
@@ -82,8 +84,11 @@ impl DatabaseStates {
     /// compared, so that a renamed dump, or one with a random name, is not reported.
     pub(super) fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
         let has_fewer_dumps = self.dumps.0.len() < earlier.dumps.0.len() && !self.may_have_more_with_data;
-        if has_fewer_dumps {
-            return earlier.dumps.first_absent_from(&self.dumps);
+        // Without the base, a further name may be that of an unchanged dump, and so does not suggest a rename.
+        if (has_fewer_dumps || earlier.lacks_base)
+            && let Some(member) = earlier.dumps.first_absent_from(&self.dumps)
+        {
+            return Some(member);
         }
         let has_no_data = self.live_files.0.is_empty() && self.dumps.0.is_empty();
         earlier.live_files.first_absent_from(&self.live_files).filter(|_| has_no_data)

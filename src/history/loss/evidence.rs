@@ -58,6 +58,11 @@ impl LossEvidence {
         self.databases.vanished_member(&earlier.databases)
     }
 
+    /// Marks the evidence as that of incremental backups whose full backup is unknown.
+    pub fn set_lacks_base(&mut self) {
+        self.databases.lacks_base = true;
+    }
+
     fn has_more_at(&self, place: &Place, earlier: &Self) -> bool {
         let count = |evidence: &Self| evidence.warnings.get(place).map_or(0, |affected| affected.count(&place.code));
         count(self) > count(earlier)

@@ -68,6 +68,26 @@ fn a_backup_by_a_joined_machine_does_not_let_a_clone_replace_its_original() {
     assert!(site.world.archives.iter().any(|archive| archive.host == 0));
 }
 
+#[test]
+fn an_increment_with_the_only_dump_outlives_its_full_backup() {
+    use world::Dump::{Absent, Empty, WithRows};
+    let full = Event::Backup { host: 0, hours: 24 };
+    for (last, earlier_backups) in [(1, 0), (2, 0), (3, 0), (2, 1), (3, 2)] {
+        let mut site = Site::new(veritar_backup::Retention { last, ..Default::default() }, Blindness::None);
+        site.play(Event::WriteDump(Empty)).unwrap();
+        for _ in 0..=earlier_backups {
+            site.play(full).unwrap();
+        }
+        let move_base = Event::Move { archive: site.world.archives.len() - 1 };
+        let events = [move_base, Event::WriteDump(WithRows), Event::IncrementalBackup, Event::WriteDump(Absent)];
+        for event in events.into_iter().chain([full; 5]) {
+            site.play(event).unwrap();
+        }
+        assert!(site.world.archives.iter().any(|archive| archive.dump == WithRows), "{last} {earlier_backups}");
+        assert!(site.deletions > 0);
+    }
+}
+
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
