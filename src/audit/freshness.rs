@@ -9,7 +9,7 @@ use veritar_history::{BackupTime, CLOCK_TOLERANCE, Grouping, TimeSource, date_in
 use veritar_io::ArchivePath;
 use veritar_verify::{Outcome, VerifyOptions};
 
-use crate::receipts;
+use crate::receipts::{self, SeriesMember};
 
 /// The maximum age of backups, and the archives that it does not apply to.
 #[derive(Debug)]
@@ -30,8 +30,8 @@ impl Freshness {
         let mut superseded = BTreeSet::new();
         let mut times = BTreeMap::new();
         for mut series in receipts::in_series(archives, grouping, |_| None) {
-            // The newest archive comes last.
-            times.extend(series.pop().and_then(|newest| Some((newest.archive.clone(), newest.time?))));
+            let newest = take_newest(&mut series, max_age);
+            times.extend(newest.and_then(|newest| Some((newest.archive.clone(), newest.time?))));
             superseded.extend(series.iter().map(|older| older.archive.clone()));
         }
         Self { max_age, superseded, times }
@@ -76,5 +76,19 @@ impl Freshness {
         }
         outcome.add_finding(Finding::new(&code::RULE_TOO_OLD, Location::whole(), message), options);
         None
+    }
+}
+
+/// Removes the archive whose age counts from a series that is sorted oldest first.
+///
+/// Archives with a date in the future come last, however old they are. They give way to a recent archive before them.
+fn take_newest<'a>(series: &mut Vec<SeriesMember<'a>>, max_age: i64) -> Option<SeriesMember<'a>> {
+    let now = Timestamp::now().as_second();
+    let latest = now.saturating_add(CLOCK_TOLERANCE.as_secs());
+    let is_plausible = |member: &SeriesMember<'_>| member.time.is_none_or(|time| time.start.as_second() <= latest);
+    let is_recent = |time: BackupTime| now.saturating_sub(time.end.as_second()) <= max_age;
+    match series.iter().enumerate().rfind(|(_, member)| is_plausible(member)) {
+        Some((index, member)) if member.time.is_some_and(is_recent) => Some(series.remove(index)),
+        _ => series.pop(),
     }
 }

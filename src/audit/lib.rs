@@ -84,7 +84,9 @@ pub use ordinary::{Series, SeriesAudit, include_replaced_archives};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::{PartKind, is_named_like_cluster_backup};
 pub use readiness::Readiness;
-pub use receipts::{SeriesMember, add_receipts, ended_and_deleted, in_series, read_receipts, without_rejected};
+pub use receipts::{
+    SeriesMember, add_receipts, ended_and_deleted, ended_and_rejected, in_series, read_receipts, without_rejected,
+};
 pub use record::{AuditedArchive, add_times};
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use render::{

@@ -13,6 +13,8 @@ use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Groupin
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 
+use crate::options::SkippedFile;
+
 /// The number of receipts to read in parallel, which hides the latency of object stores.
 const PARALLEL_REQUESTS: usize = 16;
 
@@ -160,6 +162,17 @@ pub fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
         }
     }
     ended
+}
+
+/// Returns the paths of the archives that `veritar backup` rejected before the user ended their series.
+pub fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
+    let has_ended = |file: &SkippedFile| {
+        let archive = ArchivePath::from_report_source(&file.path);
+        let report: Receipt = parse_sidecar(&archive, &format!("{}.json", archive.file_name()?))?;
+        summarize_directory(&[&report], &read_decisions(&archive)).pop().map(|summary| summary.ended)
+    };
+    let rejected = skipped.iter().filter(|file| name_before_rejection(&file.path).is_some());
+    rejected.filter(|file| has_ended(file) == Some(true)).map(|file| file.path.clone()).collect()
 }
 
 /// Adds the receipts to the records.

@@ -1215,7 +1215,7 @@ codes! {
         "Dump the database again with MySQL's own mysqldump. To rescue this dump, load it into MariaDB.";
     EXPORT_TRUNCATED = "export/truncated", Error, Fail,
         "export is truncated",
-        "The JSON, XML or CSV file ends inside a record, so the later records are missing.",
+        "The JSON, XML or CSV file seems to end inside a record. If it was cut there, the later records are missing.",
         "Export the data again, and check the exit status of the command.";
     SQL_TRUNCATED = "sql/truncated-dump", Error, Fail,
         "SQL dump is truncated",

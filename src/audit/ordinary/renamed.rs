@@ -85,7 +85,7 @@ pub fn include_replaced_archives(found: &mut FoundArchives) {
         return;
     }
 
-    let files: Vec<SkippedFile> = found.paths.iter().map(SkippedFile::at).collect();
+    let files: Vec<SkippedFile> = found.paths.iter().chain(&found.excluded).map(SkippedFile::at).collect();
     let archives: Vec<StoredArchive<'_>> = files.iter().map(StoredArchive::from).collect();
     let replaced = replaced_archives(&archives, &candidates);
     found.other_files.retain(|name| !replaced.contains_key(name.as_str()));

@@ -51,7 +51,11 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(500);
 /// The advice for `veritar backup command` if the data has an unknown format.
 const UNKNOWN_FORMAT_FIX: &str = "Check that this is the data that you meant to back up. To back up a file in a format \
                                   that veritar does not know, put it in a directory, and give that directory with \
-                                  `--path`.";
+                                  `--path`. If the program writes CSV, add `--suffix csv`.";
+
+/// The advice for `veritar backup command` if the data looks like a message.
+const MESSAGE_FIX: &str = "Check that the program writes the backup to its standard output, or name its output file \
+                           with `--path`. If the program writes CSV, add `--suffix csv`.";
 
 /// The result of a backup.
 #[derive(Debug)]
@@ -266,9 +270,13 @@ fn run(
         result.receipt.add_warning(warning);
     }
     let written = record_stream(streamed, verified, result);
-    for finding in result.outcome.iter_mut().flat_map(|outcome| &mut outcome.findings) {
-        if result.receipt.product == "command" && *finding.code == code::SOURCE_UNRECOGNISED {
-            finding.fix = Some(UNKNOWN_FORMAT_FIX.to_owned());
+    if result.receipt.product == "command" {
+        for finding in result.outcome.iter_mut().flat_map(|outcome| &mut outcome.findings) {
+            if *finding.code == code::SOURCE_UNRECOGNISED {
+                finding.fix = Some(UNKNOWN_FORMAT_FIX.to_owned());
+            } else if *finding.code == code::SOURCE_NO_ARCHIVE {
+                finding.fix.get_or_insert_with(|| MESSAGE_FIX.to_owned());
+            }
         }
     }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use veritar_audit::{
     Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, Series,
-    SkippedFile, add_receipts, add_times, audit_document, audit_with, ended_and_deleted, summarize, without_rejected,
-    write_audit, write_audit_with, write_audited_archives,
+    SkippedFile, add_receipts, add_times, audit_document, audit_with, ended_and_deleted, ended_and_rejected, summarize,
+    without_rejected, write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::escaped;
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
@@ -104,6 +104,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 
     add_times(&mut records, &auditing);
     auditing.series.ended = ended_and_deleted(&records);
+    auditing.series.ended.extend(ended_and_rejected(&auditing.series.skipped));
     let mut audit = audit_with(&records, &auditing, &|index| packed.census(index));
     packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));

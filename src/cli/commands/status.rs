@@ -49,7 +49,8 @@ pub(crate) struct StatusArgs {
     /// Require a product, a series or N series
     ///
     /// If you give the name of a product or series, the command fails if there is no backup of it. If you give a
-    /// number, such as 3, the command fails if there are fewer series than that. This option can be repeated.
+    /// number, such as 3, the command fails if there are fewer series than that. Series that you have ended count too.
+    /// This option can be repeated.
     #[arg(long, value_name = "NAME|N")]
     expect: Vec<String>,
     #[command(flatten)]

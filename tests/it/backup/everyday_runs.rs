@@ -1,5 +1,6 @@
 //! Backups of tables, of commands that fail halfway, and of mistyped paths.
 
+use crate::support::program;
 use crate::support::shell::Shell;
 
 const BACKUP: &str = "veritar backup command --name shop --unencrypted --to b";
@@ -11,6 +12,8 @@ fn a_table_is_published_unless_it_is_truncated_or_a_message() {
         shell.ok(&format!(
             "{BACKUP} --suffix csv --compress gzip -- cat table; veritar verify b; zcat b/*.gz | cmp - table; rm b/*"
         ));
+        let (code, out, _) = shell.run(&format!("{BACKUP} -- cat table"));
+        assert!(code != 0 && out.contains("--suffix csv"), "{out}");
         shell.fails(&format!("{BACKUP} --suffix csv -- head -c -8 table"), 1, &[]);
         shell.fails(&format!("{BACKUP} --suffix csv -- echo 'psql: error: refused, sorry'"), 1, &[]);
     }
@@ -36,4 +39,29 @@ fn the_series_of_a_mistyped_path_can_be_ended() {
     shell.fails("veritar status b", 1, &[]);
     shell.ok(r#"veritar series b --end "$(veritar status b --format json | grep -o 'command/[^"]*typo' | head -1)""#);
     shell.ok("veritar status b");
+}
+
+#[test]
+fn an_audit_leaves_out_the_failed_runs_before_the_end_of_a_series() {
+    let shell = Shell::new("mkdir b site; seq 99 > site/numbers; veritar backup files site --unencrypted --to b");
+    for _ in 0..2 {
+        shell.fails(&format!("{BACKUP} -- echo 'no such database'"), 1, &[]);
+        shell.fails("veritar audit b", 1, &[]);
+        shell.ok(r#"veritar series b --end "$(grep -oh 'command/[^"]*shop' b/*.failed.json | head -1)""#);
+        shell.ok("veritar audit b");
+    }
+}
+
+#[test]
+fn the_suggested_command_salvages_the_file_that_is_kept() {
+    if !program("the_suggested_command_salvages_the_file_that_is_kept", "script") {
+        return;
+    }
+    let shell = Shell::new("mkdir b; seq 99 > first; seq 90000 > second; tar -czf data.tgz first second");
+    shell.ok(&format!(
+        "NO_COLOR=1 script -qc 'stty cols 80 rows 24; {BACKUP} -- head -c 50000 data.tgz' /dev/null > screen
+        tr -s '\r\n ' ' ' < screen > shown
+        $(grep -o 'veritar extract [^`]*' shown | head -1) || true
+        cmp first restored/first"
+    ));
 }

@@ -79,3 +79,22 @@ fn a_date_in_the_future_does_not_hide_a_stopped_job() {
         }
     }
 }
+
+#[test]
+fn a_date_in_the_future_does_not_hide_a_recent_backup() {
+    for days_ahead in ["3", "40 400"] {
+        let shell = Shell::new(&format!(
+            "mkdir b; seq 99 > numbers; touch -d '9 days ago' numbers
+            for days in -10 {days_ahead}; do tar -czf b/shop-$(date -d \"$days days\" +%F).tgz numbers; done
+            touch -r numbers b/*; touch numbers; tar -czf b/shop-$(date +%F).tgz numbers"
+        ));
+        shell.ok("veritar verify --allow-unknown --max-age 26h b");
+    }
+}
+
+#[test]
+fn the_notes_on_an_excluded_archive_are_not_taken_for_its_replacement() {
+    let shell =
+        Shell::new("mkdir b; seq 99 > b/old.tgz.notes; seq 99 > data; tar -czf b/shop.tgz data; touch b/old.tgz");
+    shell.ok("veritar verify --allow-unknown --exclude-path old.tgz b");
+}

@@ -11,7 +11,7 @@ use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, writ
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::Verification;
 
-use super::show::{failed_file_label, overall, summary};
+use super::show::{failed_file_label, is_receipt, overall, summary};
 
 /// The number of terminal rows for a successful backup. Warnings are shortened to fit.
 const MAX_ROWS: usize = 6;
@@ -106,7 +106,12 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
             write_command_failure(out, result, error, last_message)?;
         }
         (None, Some(outcome)) => {
-            write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], false)?;
+            // The suggested commands must name the file that exists.
+            let mut outcome = outcome.clone();
+            if let Some(kept) = result.failed_file.as_ref().filter(|path| !is_receipt(path)) {
+                outcome.source = escaped_path(kept).to_string();
+            }
+            write_text(out, &[ArchiveReport::Outcome(Box::new(outcome))], false)?;
             writeln!(out, "The archive was not published.")?;
         }
         // After an error such as a failed command, the findings only say that the archive is incomplete.

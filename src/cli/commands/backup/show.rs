@@ -120,8 +120,11 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
 
 /// Returns the label for the file that a failed run left, which is either the archive or only its report.
 pub(super) fn failed_file_label(path: &Path) -> &'static str {
-    let is_receipt = path.extension().is_some_and(|extension| extension == "json");
-    if is_receipt { "receipt" } else { "kept as" }
+    if is_receipt(path) { "receipt" } else { "kept as" }
+}
+
+pub(super) fn is_receipt(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "json")
 }
 
 pub(super) fn overall(result: &BackupResult) -> Overall {
