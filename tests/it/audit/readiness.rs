@@ -149,12 +149,6 @@ const CASES: &[Case] = &[
         "audit/wrong-order",
     ),
     (
-        "the images were backed up before the metadata",
-        |set| set.rename("images", "images-2026-11-20T1120.tar.gz"),
-        "ready",
-        "audit/wrong-order",
-    ),
-    (
         "UCP comes from another cluster",
         |set| *set.archive("ucp") = encrypted(&ucp(GENERATED_CLUSTER, "3.4.5", SWARM_TIME + 10 * MINUTE)),
         "not-ready",

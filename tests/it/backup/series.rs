@@ -393,7 +393,8 @@ enum Event {
 #[test]
 fn a_month_of_changes_loses_no_series() {
     const PASSPHRASES: [&str; 4] = ["right", "second", "third", "fourth"];
-    for seed in 0..by_tier(2_u64, 40) {
+    // Each night derives several keys, which is slow. `retention_model` tries many more histories.
+    for seed in 0..by_tier(2_u64, 4) {
         let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
         let mut next = |count: u64| {
             random ^= random << 13;

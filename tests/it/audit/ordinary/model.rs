@@ -78,7 +78,7 @@ fn the_verdict_and_the_archive_to_restore_follow_from_the_history() {
 
 #[test]
 fn other_series_never_improve_the_verdict_on_a_cluster() {
-    const NAMES: [&str; 6] = ["swarm", "ucp", "prod-MKE", "dtr_metadata", "registry", "ucp/backup"];
+    const NAMES: [&str; 6] = ["swarm", "ucp", "prod-MKE", "dtr_metadata", "dtr/registry", "ucp/backup"];
     for seed in 0..by_tier(40, 5000) {
         let mut random = Random::new(seed);
         let mut options = options();

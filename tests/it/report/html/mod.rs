@@ -79,12 +79,14 @@ fn fifty_thousand_findings_can_be_searched() {
             "code": "tar/header", "severity": severity, "message": message, "why": HOSTILE_TEXT, "help": "get another copy",
         })
     };
+    // Old backups would add a finding about the stopped job.
+    let now = jiff::Timestamp::now().as_second();
     let archive = |number: i64| {
         let findings: Vec<Value> =
             (0..100).map(|item| finding("info", &format!("item-{:05}", 100 * number + item))).collect();
         json!({
             "source": format!("/backups/swarm-{number}.tar"), "verdict": "pass", "bytes": 1_000_000 + number,
-            "made": jiff::Timestamp::from_second(1_790_000_000 + number * 600).unwrap().to_string(),
+            "made": jiff::Timestamp::from_second(now - (500 - number) * 600).unwrap().to_string(),
             "rules": [{"id": "swarm", "product": "swarm", "title": "Swarm", "captures": {"cluster": "one"}}],
             "findings": findings,
         })

@@ -3,6 +3,7 @@ addEventListener("load", async () => {
   check(steps.length === 2, `there are ${steps.length} steps`);
   check(steps[0].includes("app-2020-01-03"), "the failed archive is not the first step");
   check(steps[1].includes("app-2020-01-02"), "the inconclusive archive is not the second step");
-  check(rows().length === 2 && rows().every((row) => row.textContent.includes(" 00:00 UTC")), "a date is not from the name");
+  const hasDateOfName = (row) => /(?<!app-)2020-01-0[23]/.test(row.textContent);
+  check(rows().length === 2 && rows().every(hasDateOfName), "a date is not from the name");
   await finish();
 });
