@@ -293,6 +293,7 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::PossibleLoss);
         }
 
+        candidates.retain(|newer| !has_other_baseline(self.with_losses(&newer.receipt), old));
         let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
         candidates
             .retain(|newer| !lacks_item(self.with_losses(&newer.receipt), old, latest.map(|latest| &latest.receipt)));
@@ -367,6 +368,14 @@ fn has_shrunk(newer: &Receipt, old: &Receipt) -> bool {
         _ => (newer.bytes, old.bytes),
     };
     is_much_smaller(new_bytes, old_bytes)
+}
+
+/// Returns whether the two backups began as separate series, which the user has joined. `newer` was then never compared
+/// with `old`, so its losses do not show which items it lacks.
+fn has_other_baseline(newer: &Receipt, old: &Receipt) -> bool {
+    // A baseline has no start until it gets its first census.
+    let start = |receipt: &Receipt| Some(receipt.baseline.as_ref()?.since).filter(|since| !since.is_zero());
+    start(newer).zip(start(old)).is_some_and(|(newer, old)| newer != old)
 }
 
 /// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact

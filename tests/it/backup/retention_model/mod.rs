@@ -88,6 +88,20 @@ fn an_increment_with_the_only_dump_outlives_its_full_backup() {
     }
 }
 
+#[test]
+fn a_database_that_did_not_move_to_the_new_machine_keeps_its_last_copy() {
+    let backup = |host| Event::Backup { host, hours: 24 };
+    for last in 1..4 {
+        let mut site = Site::new(veritar_backup::Retention { last, ..Default::default() }, Blindness::None);
+        let old_machine = [Event::Namesake { host: 0 }, backup(1), backup(1)];
+        let migration = [Event::ToggleTenant("tenant_2.db"), backup(0), Event::Accept { host: 0 }];
+        for event in old_machine.into_iter().chain(migration).chain([backup(0); 4]) {
+            site.play(event).unwrap();
+        }
+        assert_eq!(site.world.archives.iter().filter(|archive| archive.host == 1).count(), 1);
+    }
+}
+
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
