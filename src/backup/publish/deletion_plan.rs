@@ -386,5 +386,8 @@ fn lacks_item(newer: &Receipt, old: &Receipt, latest: Option<&Receipt>) -> bool 
         let is_same = |later: &Loss| later.last == loss.last || later.name == loss.name;
         latest.is_none_or(|latest| latest.protected_losses().any(is_same))
     };
-    newer.protected_losses().any(|loss| old.sequence <= loss.last.sequence && still_counts(loss))
+    // A clone can still have had the item after the host of `newer` had lost it.
+    let is_other_host = newer.machine.as_ref().zip(old.machine.as_ref()).is_some_and(|(new, old)| new.host != old.host);
+    let may_have_item = |loss: &Loss| is_other_host || old.sequence <= loss.last.sequence;
+    newer.protected_losses().any(|loss| may_have_item(loss) && still_counts(loss))
 }

@@ -102,6 +102,18 @@ fn a_database_that_did_not_move_to_the_new_machine_keeps_its_last_copy() {
     }
 }
 
+#[test]
+fn a_joined_clone_keeps_the_last_copy_of_what_its_original_has_lost() {
+    let backup = |host| Event::Backup { host, hours: 24 };
+    let mut site = Site::new(veritar_backup::Retention { last: 2, ..Default::default() }, Blindness::None);
+    let cloning = [backup(0), Event::Clone { host: 0 }, backup(1), backup(1)];
+    let loss = [Event::ToggleTenant("tenant_1.db"), backup(0), Event::Accept { host: 1 }, backup(0), backup(0)];
+    for event in cloning.into_iter().chain(loss) {
+        site.play(event).unwrap();
+    }
+    assert!(site.world.archives.iter().any(|archive| archive.host == 1));
+}
+
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.
 #[test]
 fn the_oracle_notices_each_missing_condition() {
