@@ -84,6 +84,8 @@ pub struct SeriesOptions {
     pub not_clusters: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub skipped: Vec<SkippedFile>,
+    /// The files that the user has excluded. They still exist, so no skipped file has replaced them.
+    pub excluded: Vec<SkippedFile>,
     /// The names of the deleted and the rejected archives whose series the user has ended.
     pub ended: BTreeSet<String>,
     /// The options with which the restore steps decrypt archives. If this is empty, veritar asks for the passphrase.

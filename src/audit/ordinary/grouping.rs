@@ -114,8 +114,9 @@ impl Member<'_> {
 /// Returns all series in the order of their names.
 pub(super) fn group<'a>(records: &'a [ArchiveRecord], options: &'a AuditOptions) -> Vec<Group<'a>> {
     let skipped = &options.series.skipped;
-    let existing: Vec<_> =
+    let mut existing: Vec<_> =
         records.iter().filter(|record| !record.is_deleted).map(renamed::StoredArchive::from).collect();
+    existing.extend(options.series.excluded.iter().map(renamed::StoredArchive::from));
     let replaced = renamed::replaced_archives(&existing, skipped);
     let is_backup =
         |file: &File<'_>| file.record().is_some() || file.is_rejected() || replaced.contains_key(file.path());

@@ -61,6 +61,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 
     let mut found = found.at(&args.paths);
     auditing.series.skipped = skip_rejected(&mut found, &args.paths);
+    if !auditing.series.skipped.is_empty() {
+        auditing.series.excluded = found.excluded.iter().map(SkippedFile::at).collect();
+    }
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let inputs = Inputs::of_audit(args, &found.paths);

@@ -97,4 +97,5 @@ fn the_notes_on_an_excluded_archive_are_not_taken_for_its_replacement() {
     let shell =
         Shell::new("mkdir b; seq 99 > b/old.tgz.notes; seq 99 > data; tar -czf b/shop.tgz data; touch b/old.tgz");
     shell.ok("veritar verify --allow-unknown --exclude-path old.tgz b");
+    shell.ok("veritar audit --exclude-path old.tgz b");
 }
