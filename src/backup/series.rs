@@ -12,6 +12,7 @@ use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{escaped_path, escaped_short, hex};
+use veritar_history::Baseline;
 use veritar_history::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
 
 use crate::naming::hostname;
@@ -54,6 +55,16 @@ pub struct JoinedSeries {
     pub id: SeriesId,
     /// The receipts of the earlier backups, in the order of their sequence numbers.
     pub receipts: Vec<Receipt>,
+}
+
+impl JoinedSeries {
+    /// Returns the baseline after all good backups. `load` reads the complete baseline of an archive.
+    pub fn baseline(&self, load: impl FnMut(&str) -> Option<Baseline>) -> Baseline {
+        let passed = self.receipts.iter().rev().filter(|receipt| receipt.has_passed());
+        let stored: Vec<(&str, &Baseline)> =
+            passed.filter_map(|receipt| Some((receipt.archive.as_str(), receipt.baseline.as_ref()?))).collect();
+        Baseline::of_series(&stored, load)
+    }
 }
 
 /// Finds the series that the backup of `receipt` continues. Sets the series name, sequence number and machine in the

@@ -56,12 +56,10 @@ pub(super) fn baseline(
     options: &BackupOptions,
     context: &BackupContext,
 ) -> Baseline {
-    let newest_first = || series.receipts.iter().rev().filter(|receipt| receipt.has_passed());
-    let mut with_baseline = newest_first().filter(|receipt| receipt.baseline.is_some());
-    let stored = with_baseline.find_map(|receipt| directory.full_receipt(&receipt.archive)?.baseline);
-    let mut baseline = stored.unwrap_or_default();
+    let mut baseline = series.baseline(|archive| directory.full_receipt(archive)?.baseline);
 
-    let mut unread: Vec<&Receipt> = newest_first().take_while(|receipt| receipt.baseline.is_none()).collect();
+    let newest_first = series.receipts.iter().rev().filter(|receipt| receipt.has_passed());
+    let mut unread: Vec<&Receipt> = newest_first.take_while(|receipt| receipt.baseline.is_none()).collect();
     if let Some(full) = unread.iter().position(|receipt| !receipt.may_be_incremental()) {
         unread.truncate(full + 1);
     }
@@ -149,7 +147,8 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     let Some(latest) = latest_good(series) else { return assumed };
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
-        assumed.baseline.clone_from(&latest.baseline);
+        let stored = |archive: &str| series.receipts.iter().find(|known| known.archive == archive)?.baseline.clone();
+        assumed.baseline = latest.baseline.is_some().then(|| series.baseline(stored));
     }
     if receipt.content_bytes.is_none() {
         assumed.bytes = latest.bytes;

@@ -293,7 +293,11 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::PossibleLoss);
         }
 
-        candidates.retain(|newer| !has_other_baseline(self.with_losses(&newer.receipt), old));
+        candidates.retain(|newer| was_compared_with(self.with_losses(&newer.receipt), old));
+        if candidates.is_empty() {
+            return WitnessSearch::NotFound(KeepReason::NotCompared);
+        }
+
         let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
         candidates
             .retain(|newer| !lacks_item(self.with_losses(&newer.receipt), old, latest.map(|latest| &latest.receipt)));
@@ -370,12 +374,10 @@ fn has_shrunk(newer: &Receipt, old: &Receipt) -> bool {
     is_much_smaller(new_bytes, old_bytes)
 }
 
-/// Returns whether the two backups began as separate series, which the user has joined. `newer` was then never compared
-/// with `old`, so its losses do not show which items it lacks.
-fn has_other_baseline(newer: &Receipt, old: &Receipt) -> bool {
-    // A baseline has no start until it gets its first census.
-    let start = |receipt: &Receipt| Some(receipt.baseline.as_ref()?.since).filter(|since| !since.is_zero());
-    start(newer).zip(start(old)).is_some_and(|(newer, old)| newer != old)
+/// Returns whether the losses of `newer` take the items of `old` into account. They do not if the two backups were made
+/// in separate series, which the user has joined later.
+fn was_compared_with(newer: &Receipt, old: &Receipt) -> bool {
+    newer.baseline.as_ref().zip(old.baseline.as_ref()).is_none_or(|(newer, old)| newer.has_seen(old))
 }
 
 /// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact
@@ -386,8 +388,5 @@ fn lacks_item(newer: &Receipt, old: &Receipt, latest: Option<&Receipt>) -> bool 
         let is_same = |later: &Loss| later.last == loss.last || later.name == loss.name;
         latest.is_none_or(|latest| latest.protected_losses().any(is_same))
     };
-    // A clone can still have had the item after the host of `newer` had lost it.
-    let is_other_host = newer.machine.as_ref().zip(old.machine.as_ref()).is_some_and(|(new, old)| new.host != old.host);
-    let may_have_item = |loss: &Loss| is_other_host || old.sequence <= loss.last.sequence;
-    newer.protected_losses().any(|loss| may_have_item(loss) && still_counts(loss))
+    newer.protected_losses().any(|loss| old.sequence <= loss.last.sequence && still_counts(loss))
 }

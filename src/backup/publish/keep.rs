@@ -62,6 +62,8 @@ pub enum KeepReason {
     PossibleLoss,
     /// The archive has expired, but is the last one with a database, table or directory.
     LastCopy,
+    /// The archive has expired, but no backup has been made since its series was joined to another.
+    NotCompared,
     /// The archive has expired, but no newer archive opens with the same secret.
     Secret,
     /// The archive has expired, but is the newest one that was written under the previous host name.
@@ -87,6 +89,7 @@ impl KeepReason {
             Self::Larger => "larger",
             Self::PossibleLoss => "newer archives may have lost data",
             Self::LastCopy => "last copy of lost data",
+            Self::NotCompared => "not yet compared with a newer backup",
             Self::Secret => "earlier secret",
             Self::PreviousHost => "previous host name",
             Self::NoIntactSuccessor => "no newer intact archive",

@@ -142,7 +142,7 @@ pub(crate) enum Previous {
     Archive,
     /// A report, with the name and the census of its archive.
     Report(String, Option<Box<Census>>),
-    Receipt(Baseline),
+    Receipt(Box<Baseline>),
 }
 
 /// Returns the size of the previous backup, and what else is known.
@@ -168,7 +168,7 @@ pub(crate) fn previous(path: &Path) -> Result<(u64, Previous), CliError> {
 
     let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
     let describe = |archive: ArchiveRecord| match Receipt::parse(&bytes).ok().and_then(|receipt| receipt.baseline) {
-        Some(baseline) => (archive.bytes, Previous::Receipt(baseline)),
+        Some(baseline) => (archive.bytes, Previous::Receipt(Box::new(baseline))),
         None => (archive.bytes, Previous::Report(archive.source, archive.facts.and_then(|facts| facts.census))),
     };
     archive.filter(|archive| archive.error.is_none()).map(describe).ok_or_else(|| {

@@ -138,7 +138,7 @@ fn accepting_command(typed: &[OsString]) -> String {
 /// Returns what the previous backup contained, unless it is damaged or cannot be decrypted.
 fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baseline> {
     let (archive, census) = match previous {
-        Previous::Receipt(baseline) => return Some(baseline),
+        Previous::Receipt(baseline) => return Some(*baseline),
         Previous::Report(archive, census) => (archive, census),
         Previous::Archive => {
             let verified = batch.verify_one(&ArchivePath::from(path), batch.options.read.threads, &Arc::default());

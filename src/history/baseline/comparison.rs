@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::ancestry::Ancestry;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
 use super::sealing::sealed;
@@ -21,6 +22,8 @@ const MAX_PROTECTED_ARCHIVES: usize = 5;
 
 /// The baseline remembers at most this many items that are not in the latest census, apart from lost databases.
 const MAX_ABSENT_ITEMS: usize = 640;
+
+const WRITER_DIGITS: usize = 16;
 
 /// The user's decisions about items. A name also stands for all items below it.
 #[derive(Debug, Clone, Default)]
@@ -49,23 +52,71 @@ pub struct Baseline {
     pub losses: Vec<Loss>,
     /// All known items, by their paths.
     items: BTreeMap<String, Tracked>,
+    ancestry: Ancestry,
+    /// The baselines of joined series, with the items that no later backup has had. They stay separate because their
+    /// names can have another salt.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    joined: Vec<Baseline>,
 }
 
 impl Baseline {
+    /// Returns a baseline that has seen all backups of a series. `stored` has their archive names and baselines, newest
+    /// first. `load` returns the baseline of an archive with its items, and is normally called only for the newest one.
+    pub fn of_series(stored: &[(&str, &Self)], mut load: impl FnMut(&str) -> Option<Self>) -> Self {
+        let mut stored_with_census = stored.iter().filter(|(_, baseline)| baseline.backups > 0);
+        let mut combined = stored_with_census.find_map(|(archive, _)| load(archive)).unwrap_or_default();
+        for (archive, baseline) in stored_with_census {
+            if !combined.has_seen(baseline)
+                && let Some(complete) = load(archive)
+            {
+                combined.join(complete);
+            }
+        }
+        combined.ancestry.retain_writers_of(stored.iter().map(|(_, baseline)| &baseline.ancestry));
+        combined
+    }
+
+    fn join(&mut self, mut other: Self) {
+        self.since = self.since.min(other.since);
+        self.ancestry.merge(&std::mem::take(&mut other.ancestry));
+        self.losses.extend(other.losses.iter().cloned());
+        self.joined.append(&mut other.joined);
+        self.joined.push(other);
+    }
+
+    /// Whether this baseline has seen the latest backup of `other`. Only then do its losses show which items of that
+    /// backup are missing.
+    pub fn has_seen(&self, other: &Self) -> bool {
+        self.ancestry.includes(&other.ancestry)
+    }
+
+    /// Records the job and the host that wrote the latest backup.
+    pub(crate) fn set_writer(&mut self, description: &str) {
+        // A job that has started a second baseline, because its receipts were unreadable, counts as another writer.
+        let digest = blake3::hash(format!("{description} {}", self.since).as_bytes()).to_hex();
+        self.ancestry.add(digest.chars().take(WRITER_DIGITS).collect(), self.latest.sequence);
+    }
+
     /// Replaces all names with hashes, now and in later backups.
     pub fn seal(&mut self, salt: &str) {
+        self.joined.iter_mut().for_each(|joined| joined.seal(salt));
         if self.salt.is_none() {
             self.items =
                 std::mem::take(&mut self.items).into_iter().map(|(name, item)| (sealed(&name, salt), item)).collect();
             self.salt = Some(salt.to_owned());
-            self.list_losses();
         }
+        self.list_losses();
     }
 
     /// Gives the sealed losses their names, as far as `census` has them.
     pub fn reveal(&mut self, census: &Census) {
-        let Some(salt) = self.salt.as_ref().filter(|_| self.losses.iter().any(|loss| loss.is_sealed)) else { return };
-        let names: BTreeMap<String, &String> = census.items.keys().map(|name| (sealed(name, salt), name)).collect();
+        if !self.losses.iter().any(|loss| loss.is_sealed) {
+            return;
+        }
+        let mut names = BTreeMap::new();
+        for salt in self.salts() {
+            names.extend(census.items.keys().map(|name| (sealed(name, salt), name)));
+        }
         for loss in self.losses.iter_mut().filter(|loss| loss.is_sealed) {
             if let Some(name) = names.get(&loss.name) {
                 loss.name.clone_from(name);
@@ -77,6 +128,7 @@ impl Baseline {
     /// Keeps only the losses, to save memory. No census can be added afterwards.
     pub fn forget_items(&mut self) {
         self.items.clear();
+        self.joined.iter_mut().for_each(Self::forget_items);
     }
 
     /// Returns the losses that are still reported.
@@ -95,9 +147,13 @@ impl Baseline {
     pub fn is_named_in(&self, name: &str, choices: &[String]) -> bool {
         choices.iter().filter(|choice| !choice.is_empty()).any(|choice| {
             let choice = if choice == "." { "" } else { choice.trim_start_matches("./").trim_matches('/') };
-            let sealed_choice = self.stored_name(choice);
-            ancestors(name).chain([name]).any(|path| path == choice || path == sealed_choice)
+            let is_within = |parent: &str| ancestors(name).chain([name]).any(|path| path == parent);
+            is_within(choice) || self.salts().any(|salt| is_within(&sealed(choice, salt)))
         })
+    }
+
+    fn salts(&self) -> impl Iterator<Item = &str> {
+        self.joined.iter().chain([self]).filter_map(|baseline| baseline.salt.as_deref())
     }
 
     fn stored_name<'n>(&self, name: &'n str) -> Cow<'n, str> {
@@ -109,6 +165,8 @@ impl Baseline {
         if census.version != Census::VERSION {
             return;
         }
+        self.add_to_joined(census, &backup, choices);
+
         let mut stored = Cow::Borrowed(census);
         if self.salt.is_some() {
             stored.to_mut().items =
@@ -135,6 +193,15 @@ impl Baseline {
         self.backups = self.backups.saturating_add(1);
         self.list_losses();
         self.forget_old_items();
+    }
+
+    /// Compares the census with the baselines of joined series. This baseline takes over each item that the census has.
+    fn add_to_joined(&mut self, census: &Census, backup: &Sighting, choices: &ItemChoices) {
+        for joined in &mut self.joined {
+            joined.add(census, backup.clone(), choices);
+            joined.items.retain(|_, tracked| tracked.is_lost() || tracked.is_unconfirmed());
+        }
+        self.joined.retain(|joined| !joined.items.is_empty());
     }
 
     fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
@@ -200,6 +267,13 @@ impl Baseline {
                 });
             if !is_covered && !is_explained {
                 losses.push(self.loss(name, tracked));
+            }
+        }
+
+        for loss in self.joined.iter().flat_map(|joined| &joined.losses) {
+            // A clone and its original both know the losses from before the cloning.
+            if !losses.iter().any(|known| known.name == loss.name && known.last == loss.last) {
+                losses.push(loss.clone());
             }
         }
 

@@ -3,6 +3,7 @@
 //! A comparison with the previous backup would find a loss normal on its second night. The baseline therefore keeps a
 //! lost item until it returns or the user accepts the loss.
 
+mod ancestry;
 mod comparison;
 mod loss;
 mod moves;

@@ -122,6 +122,11 @@ impl Tracked {
         self.absence.as_ref().is_some_and(|absence| absence.is_loss)
     }
 
+    /// Whether the latest census neither has the item nor proves its absence.
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.last.is_some() && self.absence.is_none()
+    }
+
     /// Whether the item is a directory that still has some files. A lost subdirectory then says more.
     pub(super) fn is_only_thinned(&self) -> bool {
         matches!(self.item.kind, ItemKind::Directory | ItemKind::Archive)

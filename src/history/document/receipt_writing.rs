@@ -84,6 +84,9 @@ impl Receipt {
                 Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created },
                 choices,
             );
+            let machine = self.machine.clone().unwrap_or_default();
+            let lineage = machine.lineage.unwrap_or_default();
+            baseline.set_writer(&format!("{} {} {} {lineage}", self.family, machine.id, machine.host));
         }
     }
 

@@ -353,11 +353,7 @@ fn people_decide_about_archives_and_series() {
     for night in 6..=7 {
         WEB.back_up(folder, night);
     }
-    // The joined series continues the longer one, so no backup was compared with the last archive of the shorter one.
-    assert_eq!(archives(folder), set(&["one-web-5", "one-web-6", "one-web-7"]));
-    for name in names(folder).iter().filter(|name| name.starts_with("one-web-5")) {
-        std::fs::remove_file(folder.join(name)).unwrap();
-    }
+    assert_eq!(archives(folder), set(&["one-web-6", "one-web-7"]));
     // What is ended is still pruned.
     assert_eq!(run(&["series", path, "--end", "product/web/srv/web"]).0, 0);
     let (code, out, _) = run(&["status", path, "--max-age", "1h"]);

@@ -21,7 +21,11 @@ fn play(seed: u64, blindness: Blindness) -> Result<usize, String> {
     let mut site = Site::new(random.policy(), blindness);
     let mut events = Vec::new();
     for _ in 0..EVENTS_PER_HISTORY {
-        let event = if seed.is_multiple_of(2) { random.event() } else { random.event_with_chains() };
+        let event = match seed % 3 {
+            0 => random.event(),
+            1 => random.event_with_chains(),
+            _ => random.event_with_joins(),
+        };
         events.push(event);
         site.play(event).map_err(|violation| format!("seed {seed}: {violation}\n{:?}\n{events:?}", site.policy))?;
     }
@@ -94,7 +98,7 @@ fn a_database_that_did_not_move_to_the_new_machine_keeps_its_last_copy() {
     for last in 1..4 {
         let mut site = Site::new(veritar_backup::Retention { last, ..Default::default() }, Blindness::None);
         let old_machine = [Event::Namesake { host: 0 }, backup(1), backup(1)];
-        let migration = [Event::ToggleTenant("tenant_2.db"), backup(0), Event::Accept { host: 0 }];
+        let migration = [Event::ToggleTenant { host: 0, tenant: "tenant_2.db" }, backup(0), Event::Accept { host: 0 }];
         for event in old_machine.into_iter().chain(migration).chain([backup(0); 4]) {
             site.play(event).unwrap();
         }
@@ -107,11 +111,37 @@ fn a_joined_clone_keeps_the_last_copy_of_what_its_original_has_lost() {
     let backup = |host| Event::Backup { host, hours: 24 };
     let mut site = Site::new(veritar_backup::Retention { last: 2, ..Default::default() }, Blindness::None);
     let cloning = [backup(0), Event::Clone { host: 0 }, backup(1), backup(1)];
-    let loss = [Event::ToggleTenant("tenant_1.db"), backup(0), Event::Accept { host: 1 }, backup(0), backup(0)];
+    let loss = [
+        Event::ToggleTenant { host: 0, tenant: "tenant_1.db" },
+        backup(0),
+        Event::Accept { host: 1 },
+        backup(0),
+        backup(0),
+    ];
     for event in cloning.into_iter().chain(loss) {
         site.play(event).unwrap();
     }
     assert!(site.world.archives.iter().any(|archive| archive.host == 1));
+}
+
+#[test]
+fn a_joined_host_keeps_an_archive_only_for_data_that_it_alone_had() {
+    let backup = |host| Event::Backup { host, hours: 24 };
+    let toggle = |host| Event::ToggleTenant { host, tenant: "tenant_1.db" };
+    for second_host in [Event::Clone { host: 0 }, Event::Namesake { host: 0 }] {
+        for has_own_data in [false, true] {
+            let mut site = Site::new(veritar_backup::Retention { last: 2, ..Default::default() }, Blindness::None);
+            let mut events = vec![toggle(0), backup(0), second_host];
+            events.extend(has_own_data.then(|| toggle(1)));
+            events.extend([backup(1), backup(1), backup(0), backup(0), Event::Accept { host: 1 }, Event::Prune]);
+            for event in events.into_iter().chain([backup(0); 3]) {
+                site.play(event).unwrap();
+            }
+            let kept = site.world.archives.iter().filter(|archive| archive.host == 1).count();
+            assert_eq!(kept, usize::from(has_own_data), "{second_host:?}");
+            assert_eq!(site.warnings.iter().any(|warning| warning.starts_with("loss/database")), has_own_data);
+        }
+    }
 }
 
 /// Hiding a fact from the planner makes its condition always true. The oracle must notice each of them.

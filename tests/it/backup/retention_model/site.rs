@@ -78,7 +78,9 @@ impl Site {
                 }
                 return self.publish(receipt, archive);
             }
-            Event::ToggleTenant(tenant) => world.host(0).tenants = &world.host(0).tenants ^ &BTreeSet::from([tenant]),
+            Event::ToggleTenant { host, tenant } => {
+                world.host(host).tenants = &world.host(host).tenants ^ &BTreeSet::from([tenant]);
+            }
             Event::WriteDump(dump) => world.host(0).dump = dump,
             Event::BackupOnFullDisk { host, succeeds } => {
                 let (receipt, archive) = self.start_backup(host, 24);
@@ -148,9 +150,8 @@ impl Site {
         self.warnings.extend(receipt.warnings.drain(..).chain(comparison.changed_since));
 
         if self.blindness != Blindness::Census {
-            let baseline =
-                series.receipts.iter().rev().find_map(|earlier| self.baselines.get(&earlier.archive)).cloned();
-            receipt.compare(baseline.unwrap_or_default(), Some(&census(&host)), true, &ItemChoices::default());
+            let baseline = series.baseline(|archive| self.baselines.get(archive).cloned());
+            receipt.compare(baseline, Some(&census(&host)), true, &ItemChoices::default());
             self.baselines.extend(receipt.baseline.clone().map(|baseline| (receipt.archive.clone(), baseline)));
             self.warnings.append(&mut receipt.warnings);
         }

@@ -24,8 +24,11 @@ pub enum Event {
     IncrementalBackup,
     /// The second dump of the first host changes. Its other dump is always there.
     WriteDump(Dump),
-    /// A database of the first host is dropped or comes back. Only the census shows it.
-    ToggleTenant(&'static str),
+    /// A database of a host is dropped or comes back. Only the census shows it.
+    ToggleTenant {
+        host: usize,
+        tenant: &'static str,
+    },
     /// The disk is full, so the backup makes room first. Then it succeeds or fails.
     BackupOnFullDisk {
         host: usize,
@@ -211,11 +214,24 @@ impl Random {
         }
     }
 
+    /// Returns an event of a site whose hosts often diverge and are joined again.
+    pub fn event_with_joins(&mut self) -> Event {
+        let host = self.below(6);
+        match self.below(18) {
+            0 => Event::Clone { host },
+            1 => Event::Namesake { host },
+            2..=3 => Event::Accept { host },
+            4..=6 => Event::ToggleTenant { host, tenant: TENANTS[self.below(2)] },
+            7..=9 => self.event(),
+            _ => Event::Backup { host, hours: 24 },
+        }
+    }
+
     pub fn event(&mut self) -> Event {
         // The newest archives are the usual witnesses, so incidents hit them most often.
         let (host, archive) = (self.below(6), [0, 0, 0, 1, 2, 3][self.below(6)]);
         match self.below(46) {
-            43.. => Event::ToggleTenant(TENANTS[self.below(2)]),
+            43.. => Event::ToggleTenant { host, tenant: TENANTS[self.below(2)] },
             0..=2 => Event::BackupOnFullDisk { host, succeeds: self.below(2) == 0 },
             3 => Event::FailedBackup { host },
             4..=5 => Event::Prune,
