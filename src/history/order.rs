@@ -14,8 +14,8 @@ pub const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_hours(24);
 /// The facts that determine the order of the backups in a series.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SeriesPosition<'a> {
-    /// The directory of the backup and the sequence number in its receipt. Sequence numbers are only comparable within
-    /// one directory.
+    /// The scope of the sequence number, and that number. Numbers are only comparable within one directory, and under
+    /// one name of a series.
     pub numbered: Option<(&'a str, u64)>,
     /// The time at which the backup was taken, if it is known.
     pub taken: Option<Timestamp>,

@@ -209,7 +209,7 @@ pub(crate) fn times(
         let receipt = record.receipt.as_ref();
         let numbered = receipt.map(|receipt| (record.directory(), receipt.sequence));
         let position = SeriesPosition { numbered, taken: record.taken() };
-        by_series.entry(receipt.map(|receipt| &*receipt.series)).or_default().push((index, position));
+        by_series.entry(receipt.map(|receipt| receipt.numbered_in())).or_default().push((index, position));
     }
     let in_series = by_series.into_values().flat_map(|series| {
         let (indexes, positions): (Vec<usize>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
@@ -227,7 +227,7 @@ pub(crate) fn schedule(
 ) -> Option<Schedule> {
     let position = |(index, taken): (&usize, &Option<Timestamp>)| {
         let record = records.get(*index).filter(|record| record.part() == Some(kind))?;
-        let numbered = record.receipt.as_ref().map(|receipt| (&*receipt.series, receipt.sequence));
+        let numbered = record.receipt.as_ref().map(|receipt| (receipt.numbered_in(), receipt.sequence));
         Some(SeriesPosition { numbered, taken: *taken })
     };
     let mut passed = times

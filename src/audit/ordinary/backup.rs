@@ -1,5 +1,7 @@
 //! Collects the facts about each backup of a series: its condition, its time and its size.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{base_name_str, escaped_short, parent_path_str};
@@ -33,6 +35,10 @@ pub(crate) struct Backup {
     pub(crate) is_deleted: bool,
     /// The number in the receipt, and a name for the backups whose numbers can be compared with it.
     pub(crate) sequence: Option<(String, u64)>,
+    /// The identifier of the machine that wrote the backup, if its receipt has one.
+    pub(crate) machine: Option<String>,
+    /// The position of the backup that an incremental backup builds on.
+    pub(crate) predecessor: Option<usize>,
     newest_member: Option<Timestamp>,
 }
 
@@ -170,6 +176,8 @@ impl Backup {
             is_incremental,
             is_deleted: record.is_some_and(|record| record.is_deleted),
             sequence: member.dated.sequence.clone(),
+            machine: record.and_then(|record| record.receipt.as_ref()?.facts.get("machine").cloned()),
+            predecessor: None,
             newest_member: record.and_then(|record| record.newest_member),
         }
     }
@@ -218,6 +226,20 @@ fn accepts_exclusions(options: &AuditOptions) -> bool {
     options.severities.get(&code::TAR_INCREMENTAL) == Some(Severity::Info)
 }
 
+/// Sets the predecessor of each incremental backup. tar keeps its snapshot file on the machine that it runs on, so the
+/// backups of other machines are skipped. Only the first backup of a machine can continue the chain of another.
+fn link_increments(backups: &mut [Backup]) {
+    let mut last_by_machine = BTreeMap::new();
+    for (position, backup) in backups.iter_mut().enumerate() {
+        let last_unattributed = last_by_machine.get(&None).copied();
+        let last_own = last_by_machine.insert(backup.machine.clone(), position);
+        if backup.is_incremental {
+            let has_own = backup.machine.is_some() && last_own.is_some();
+            backup.predecessor = if has_own { last_own.max(last_unattributed) } else { position.checked_sub(1) };
+        }
+    }
+}
+
 /// Returns the backups of a series, oldest first.
 pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
     // A job that is still running has not failed. It only counts if the series has no finished backup.
@@ -234,6 +256,7 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
             first.is_incremental = false;
         }
     }
+    link_increments(&mut backups);
     if !can_compare_stable_sizes(&backups) {
         backups.iter_mut().for_each(|backup| backup.compared_bytes = backup.content_bytes);
     }

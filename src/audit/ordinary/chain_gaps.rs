@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use jiff::SignedDuration;
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
-use veritar_core::{base_name_str, counted};
+use veritar_core::{base_name_str, counted, parent_path_str};
 use veritar_history::document::ArchiveRecord;
 
 use super::backup::{Backup, Condition};
@@ -34,9 +34,14 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         let record = records.get(backup.record?).filter(|_| backup.condition == Condition::Intact)?;
         record.facts.as_ref()?.listing.as_deref()
     };
-    let interval = |[earlier, later]: &[Backup; 2]| Some(later.start()?.duration_since(earlier.start()?));
+    let increments = || {
+        let backups_with_positions = backups.iter().enumerate();
+        backups_with_positions
+            .filter_map(|(position, backup)| Some((position, backups.get(backup.predecessor?)?, backup)))
+    };
+    let interval = |earlier: &Backup, later: &Backup| Some(later.start()?.duration_since(earlier.start()?));
     let mut intervals: Vec<SignedDuration> =
-        backups.array_windows().filter(|[_, later]| later.is_incremental).filter_map(interval).collect();
+        increments().filter_map(|(_, previous, backup)| interval(previous, backup)).collect();
     intervals.sort_unstable();
     let median = intervals.get(intervals.len().saturating_sub(1) / 2).copied();
     let usual = median.filter(|usual| intervals.len() >= MIN_INTERVALS && *usual >= MIN_INTERVAL);
@@ -44,13 +49,12 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         backups.iter().filter(|backup| !backup.is_incremental).filter_map(listing).any(|full| full.unchanged > 0);
 
     let mut gaps = BTreeMap::new();
-    for (pair @ [previous, backup], position) in
-        backups.array_windows().zip(1..).filter(|([_, later], _)| later.is_incremental)
-    {
+    for (position, previous, backup) in increments() {
         let unknown = listing(backup).zip(listing(previous)).map_or(0, |(own, previous)| own.unknown_to(previous));
-        let is_late =
-            usual.zip(interval(pair)).map(|(usual, own)| own > usual * 3 / 2 && !is_weekend_between(previous, backup));
-        let skips_number = skips_number(previous, backup);
+        let is_late = usual
+            .zip(interval(previous, backup))
+            .map(|(usual, own)| own > usual * 3 / 2 && !is_weekend_between(previous, backup));
+        let skips_number = skips_number(previous, backup) && !follows_join(backup, backups);
         let is_on_time = is_late == Some(false) && intervals.len() > MIN_INTERVALS && !skips_number;
         let has_pause = is_late == Some(true) && usual >= Some(HALF_A_DAY);
         // A differential backup needs only the full one.
@@ -60,6 +64,8 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
             format!("it leaves out at least {} that the earlier archives lack", counted(unknown, "unchanged file"))
         } else if (has_pause || skips_number) && !is_differential {
             "a run is missing there".to_owned()
+        } else if previous.machine.as_ref().zip(backup.machine.as_ref()).is_some_and(|(earlier, own)| earlier != own) {
+            "it was written on another machine".to_owned()
         } else {
             continue;
         };
@@ -77,6 +83,15 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
 fn skips_number(previous: &Backup, backup: &Backup) -> bool {
     let numbers = previous.sequence.as_ref().zip(backup.sequence.as_ref());
     numbers.is_some_and(|((scope, first), (later_scope, next))| scope == later_scope && next.saturating_sub(*first) > 1)
+}
+
+/// Whether `backup` took its number from a series that was joined to its own, and that had counted further.
+fn follows_join(backup: &Backup, backups: &[Backup]) -> bool {
+    let Some((scope, number)) = &backup.sequence else { return false };
+    let in_directory = backups.iter().filter(|other| parent_path_str(&other.path) == parent_path_str(&backup.path));
+    let numbers = in_directory.filter_map(|other| other.sequence.as_ref());
+    let last_joined = numbers.filter(|(other, _)| other != scope).map(|(_, number)| *number).max();
+    last_joined.is_some_and(|last| last.saturating_add(1) == *number)
 }
 
 fn is_weekend_between(previous: &Backup, backup: &Backup) -> bool {

@@ -210,8 +210,8 @@ impl<'a> Checks<'a> {
     fn check_condition(&mut self, position: usize, newest: &Backup) -> Option<Intact> {
         let name = newest.name();
         let (subject, bad) = match self.chain(position) {
-            Ok(full) => {
-                if let Some((_, gap)) = self.gaps.range(full..=position).next() {
+            Ok(_) => {
+                if let Some(gap) = self.links(position).filter_map(|(link, _)| self.gaps.get(&link)).last() {
                     self.add(finding(&code::AUDIT_CHAIN_GAP, gap.message.clone()).with_severity(Severity::Warning));
                 }
                 return Some(Intact);
@@ -243,10 +243,16 @@ impl<'a> Checks<'a> {
         })
     }
 
-    /// Returns the position of the last full backup up to `position`, if it and all later backups up to there are
-    /// intact.
+    /// Returns the backup at `position` and those that it builds on, newest first, with their positions.
+    fn links(&self, position: usize) -> impl Iterator<Item = (usize, &'a Backup)> + use<'a> {
+        let backups = self.backups;
+        let at = move |position: usize| Some((position, backups.get(position)?));
+        std::iter::successors(at(position), move |(_, backup)| at(backup.predecessor?))
+    }
+
+    /// Returns the position of the full backup that the one at `position` builds on, if the whole chain is intact.
     fn chain(&self, position: usize) -> Result<usize, BrokenChain<'a>> {
-        for (position, backup) in self.backups.iter().enumerate().take(position + 1).rev() {
+        for (position, backup) in self.links(position) {
             if backup.is_deleted || backup.condition != Condition::Intact {
                 return Err(BrokenChain::Link(backup));
             }
@@ -484,17 +490,20 @@ impl<'a> Checks<'a> {
     /// Returns the positions of the archives that restore the newest good backup.
     fn choose_restore(&self) -> Vec<usize> {
         let is_error = |code| self.options.severities.get(code).is_none_or(|severity| severity == Severity::Error);
-        let mut best_with_doubt = None;
+        let mut best = None;
         for (position, backup) in self.backups.iter().enumerate().rev() {
             let Ok(full) = self.chain(position) else { continue };
             let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && self.shrinkage(full).is_some();
             let has_failed = is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
             if !has_shrunk && !has_failed && !is_in_future(backup, self.options) {
-                return (full..=position).collect();
+                best = Some(position);
+                break;
             }
-            best_with_doubt.get_or_insert(full..=position);
+            // After a disaster, a doubtful backup is better than none. The findings say what is wrong with it.
+            best.get_or_insert(position);
         }
-        // After a disaster, a doubtful backup is better than none. The findings say what is wrong with it.
-        best_with_doubt.into_iter().flatten().collect()
+        let mut chain: Vec<usize> = best.into_iter().flat_map(|best| self.links(best)).map(|(link, _)| link).collect();
+        chain.reverse();
+        chain
     }
 }

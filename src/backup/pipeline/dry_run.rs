@@ -54,7 +54,11 @@ pub fn preview(
     let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
     let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;
     identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options)?;
-    let expired = pruner.predict_after(&assume_passed(&receipt, &series));
+    let mut assumed = assume_passed(&receipt, &series);
+    if let Some(baseline) = &mut assumed.baseline {
+        baseline.hide_losses(&options.items.accepted);
+    }
+    let expired = pruner.predict_after(&assumed);
     let expired_failed = match options.on_failure {
         OnFailure::KeepNewest(max_count) => expired_failed(&options.target, max_count, &series.id)?,
         OnFailure::Keep | OnFailure::Discard => Expired::default(),

@@ -1,9 +1,11 @@
 //! Divides a series into *chains*. A chain is a full backup, its *base*, and the incremental backups that follow it.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use veritar_history::LossEvidence;
+use jiff::Timestamp;
 use veritar_history::document::{Receipt, is_much_smaller};
+use veritar_history::{LossEvidence, SeriesPosition, in_order};
 
 /// The data that a newer backup must have before it can replace any archive of a chain.
 pub(super) struct Chain<'i> {
@@ -40,4 +42,33 @@ pub(super) fn chains<'i>(receipts: impl Iterator<Item = &'i Receipt>) -> Vec<Rc<
         chains.extend(std::iter::repeat_n(chain, links.len()));
     }
     chains
+}
+
+/// Returns the names of all archives that the `kept` ones may build on.
+///
+/// In joined series, the sequence numbers do not show this. An incremental backup builds on the previous backup of its
+/// own machine or, if tar's snapshot file has moved with the job, on the backup that was written before it.
+pub(super) fn needed_by<'i>(kept: &BTreeSet<&str>, receipts: &[&'i Receipt]) -> BTreeSet<&'i str> {
+    let position = |receipt: &&'i Receipt| SeriesPosition {
+        numbered: Some((receipt.family.as_str(), receipt.sequence)),
+        taken: Some(receipt.created),
+    };
+    let positions: Vec<SeriesPosition<'_>> = receipts.iter().map(position).collect();
+    let newest_first = in_order(&positions, Timestamp::MAX).into_iter().rev().filter_map(|index| receipts.get(index));
+
+    let mut needed = BTreeSet::new();
+    let mut hosts_in_need = BTreeSet::new();
+    let mut is_next_incremental = false;
+    for receipt in newest_first {
+        let host = receipt.machine.as_ref().map(|machine| (&machine.id, &machine.host));
+        let is_needed = hosts_in_need.remove(&host) || is_next_incremental;
+        if is_needed {
+            needed.insert(receipt.archive.as_str());
+        }
+        is_next_incremental = (is_needed || kept.contains(receipt.archive.as_str())) && receipt.may_be_incremental();
+        if is_next_incremental {
+            hosts_in_need.insert(host);
+        }
+    }
+    needed
 }

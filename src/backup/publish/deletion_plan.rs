@@ -18,7 +18,7 @@ use std::rc::Rc;
 use veritar_history::Loss;
 use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller};
 
-use super::chains::{Chain, chains};
+use super::chains::{Chain, chains, needed_by};
 use super::keep::{KeepReason, Retention, keep_in_both_orders};
 
 /// The state of an archive file, as far as this run has checked it.
@@ -172,10 +172,21 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
         plan.kept.push((&archive.receipt, reasons));
     }
     plan.deletions.reverse();
-    plan.kept.reverse();
+    keep_chains_of_joined_series(&mut plan);
+    plan.kept.sort_by_key(|(receipt, _)| receipt.order_in_series());
 
     add_suspect_and_obsolete(&mut plan, archives);
     plan
+}
+
+/// Cancels the deletion of each archive that a kept one needs, although their sequence numbers are not adjacent.
+fn keep_chains_of_joined_series(plan: &mut DeletionPlan<'_>) {
+    let mut receipts: Vec<&Receipt> = plan.kept.iter().map(|(receipt, _)| *receipt).collect();
+    let kept = receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
+    receipts.extend(plan.deletions.iter().map(|deletion| deletion.receipt));
+    let needed = needed_by(&kept, &receipts);
+    let cancelled = plan.deletions.extract_if(.., |deletion| needed.contains(deletion.receipt.archive.as_str()));
+    plan.kept.extend(cancelled.map(|deletion| (deletion.receipt, vec![KeepReason::NeededByIncremental])));
 }
 
 /// Returns the chain of each counted archive. A full backup that is missing or damaged still begins a chain, because
@@ -276,6 +287,11 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::PreviousHost);
         }
 
+        candidates.retain(|newer| self.may_replace_machine(&newer.receipt, old));
+        if candidates.is_empty() {
+            return WitnessSearch::NotFound(KeepReason::OtherMachine);
+        }
+
         candidates.retain(|newer| self.has_the_same_secret(&newer.receipt, old));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::Secret);
@@ -299,8 +315,7 @@ impl<'a> WitnessConditions<'a> {
         }
 
         let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
-        candidates
-            .retain(|newer| !lacks_item(self.with_losses(&newer.receipt), old, latest.map(|latest| &latest.receipt)));
+        candidates.retain(|newer| !self.lacks_item(&newer.receipt, old, latest.map(|latest| &latest.receipt)));
         if old.protected_losses().next().is_some() {
             // The losses would be forgotten with this receipt, unless a newer one carries them on.
             candidates.retain(|newer| self.with_losses(&newer.receipt).archive != old.archive);
@@ -327,6 +342,32 @@ impl<'a> WitnessConditions<'a> {
         let previous_host = self.previous_hosts.get(old_machine.id.as_str()).copied();
         let spans_last_rename = old_host == previous_host && old_host != self.decisions.host_of(newer);
         !spans_last_rename
+    }
+
+    /// Returns whether both archives are from one machine, or the user has accepted that `old` is replaced. A forgotten
+    /// timer on a replaced machine must not delete the archives of its successor.
+    fn may_replace_machine(&self, newer: &Receipt, old: &Receipt) -> bool {
+        // An earlier release recorded only the machines, but not the archives.
+        let decision = self.decisions.series.get(self.decisions.current_name(&old.family));
+        let Some(acceptance) = decision.and_then(|decision| decision.accepted.as_ref()) else { return true };
+        !newer.is_from_other_machine(old) || acceptance.covers(old)
+    }
+
+    /// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact
+    /// `latest` backup does not list it, because it was accepted, was displaced by later losses, or has ended.
+    fn lacks_item(&self, newer: &'a Receipt, old: &Receipt, latest: Option<&Receipt>) -> bool {
+        let latest = latest.filter(|latest| latest.baseline.is_some());
+        let still_counts = |loss: &Loss| {
+            let is_same = |later: &Loss| later.last == loss.last || later.name == loss.name;
+            latest.is_none_or(|latest| latest.protected_losses().any(is_same))
+        };
+        // Each of two joined series has its own losses, which say nothing about the archives of the other.
+        let is_in_same_history = |loss: &Loss| {
+            let last = self.compared.iter().find(|receipt| receipt.archive == loss.last.archive);
+            last.is_none_or(|last| was_compared_with(last, old))
+        };
+        let mut losses = self.with_losses(newer).protected_losses();
+        losses.any(|loss| old.sequence <= loss.last.sequence && still_counts(loss) && is_in_same_history(loss))
     }
 
     /// Returns whether the secret of `newer` opens `old`, or the user has accepted the change between their secrets.
@@ -378,15 +419,4 @@ fn has_shrunk(newer: &Receipt, old: &Receipt) -> bool {
 /// in separate series, which the user has joined later.
 fn was_compared_with(newer: &Receipt, old: &Receipt) -> bool {
     newer.baseline.as_ref().zip(old.baseline.as_ref()).is_none_or(|(newer, old)| newer.has_seen(old))
-}
-
-/// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact
-/// `latest` backup does not list it, because it was accepted, was displaced by later losses, or has ended.
-fn lacks_item(newer: &Receipt, old: &Receipt, latest: Option<&Receipt>) -> bool {
-    let latest = latest.filter(|latest| latest.baseline.is_some());
-    let still_counts = |loss: &Loss| {
-        let is_same = |later: &Loss| later.last == loss.last || later.name == loss.name;
-        latest.is_none_or(|latest| latest.protected_losses().any(is_same))
-    };
-    newer.protected_losses().any(|loss| old.sequence <= loss.last.sequence && still_counts(loss))
 }

@@ -68,6 +68,8 @@ pub enum KeepReason {
     Secret,
     /// The archive has expired, but is the newest one that was written under the previous host name.
     PreviousHost,
+    /// The archive has expired, but all newer ones are from another machine, which was not accepted as a replacement.
+    OtherMachine,
     /// The archive has expired, but no archive is known to be both newer and intact.
     NoIntactSuccessor,
     /// The user has protected the archive with `veritar series --hold`.
@@ -92,6 +94,7 @@ impl KeepReason {
             Self::NotCompared => "not yet compared with a newer backup",
             Self::Secret => "earlier secret",
             Self::PreviousHost => "previous host name",
+            Self::OtherMachine => "last archive of its machine",
             Self::NoIntactSuccessor => "no newer intact archive",
             Self::Held => "held",
         }

@@ -387,10 +387,7 @@ fn oldest_first(runs: &mut [FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
     // The archive name breaks ties, because `in_order` is stable.
     runs.sort_by(|first, second| first.run.archive.cmp(&second.run.archive));
 
-    // All runs are in one directory, so its name does not matter.
-    let position =
-        |run: &FoundRun| SeriesPosition { numbered: Some(("", run.sequence)), taken: Some(run.receipt.created) };
-    let positions: Vec<SeriesPosition<'_>> = runs.iter().map(position).collect();
+    let positions: Vec<SeriesPosition<'_>> = runs.iter().map(FoundRun::position).collect();
     in_order(&positions, now).into_iter().filter_map(|index| runs.get(index)).collect()
 }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use veritar_core::{escaped_message, escaped_path, escaped_short};
+use veritar_history::SeriesPosition;
 use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId};
 
 use super::Run;
@@ -134,9 +135,14 @@ impl FoundRun {
         }
     }
 
-    /// Returns whether this run started after `other`. A refused run has no sequence number, so it is compared by time.
+    pub(super) fn position(&self) -> SeriesPosition<'_> {
+        SeriesPosition { numbered: Some((&self.receipt.family, self.sequence)), taken: Some(self.receipt.created) }
+    }
+
+    /// Returns whether this run started after `other`. A refused run has no sequence number, and joined series were
+    /// numbered separately, so those are compared by time.
     pub(super) fn is_after(&self, other: &Self) -> bool {
-        if self.receipt.archive.is_empty() {
+        if self.receipt.archive.is_empty() || self.receipt.family != other.receipt.family {
             self.receipt.created > other.receipt.created
         } else {
             // Only a good run advances the number. A failure with the same number as a good run therefore came first.

@@ -131,6 +131,13 @@ impl Baseline {
         self.joined.iter_mut().for_each(Self::forget_items);
     }
 
+    /// Removes the `accepted` items from the list of losses, as the next backup will.
+    pub fn hide_losses(&mut self, accepted: &[String]) {
+        let mut losses = std::mem::take(&mut self.losses);
+        losses.retain(|loss| !self.is_named_in(&loss.name, accepted));
+        self.losses = losses;
+    }
+
     /// Returns the losses that are still reported.
     pub fn reported(&self) -> impl Iterator<Item = &Loss> {
         self.losses.iter().filter(|loss| loss.is_reported)
@@ -221,7 +228,9 @@ impl Baseline {
             }
             let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.rank);
             let moved = if is_absent && tracked.absence.is_none() { moves.find(name, tracked) } else { None };
-            if moved == Some(Move::Certain) || self.is_named_in(name, &choices.accepted) {
+            let is_accepted = self.is_named_in(name, &choices.accepted)
+                || now.is_some_and(|now| self.is_thinned_by(&choices.accepted, name, &tracked.item, now));
+            if moved == Some(Move::Certain) || is_accepted {
                 changed.push((name.clone(), None));
                 continue;
             }
@@ -248,6 +257,21 @@ impl Baseline {
                 None => self.items.remove(&name),
             };
         }
+    }
+
+    /// Whether the directory `name` has shrunk only because it has lost `accepted` subdirectories.
+    fn is_thinned_by(&self, accepted: &[String], name: &str, before: &Item, now: &Item) -> bool {
+        let mut accepted_files: u64 = 0;
+        for (inner, tracked) in &self.items {
+            let is_inside = tracked.item.kind == ItemKind::Directory && ancestors(inner).any(|parent| parent == name);
+            let is_outermost = || !ancestors(inner).any(|parent| self.is_named_in(parent, accepted));
+            if is_inside && self.is_named_in(inner, accepted) && is_outermost() {
+                accepted_files = accepted_files.saturating_add(tracked.item.amount());
+            }
+        }
+        let Some(other_files) = before.amount().checked_sub(accepted_files) else { return false };
+        let has_content = now.bytes > 0 || other_files == 0;
+        accepted_files > 0 && has_content && now.amount().saturating_mul(2) >= other_files
     }
 
     fn list_losses(&mut self) {

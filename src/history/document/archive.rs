@@ -339,6 +339,9 @@ pub struct ReceiptSummary {
     pub product: String,
     /// The series that the backup belongs to.
     pub series: String,
+    /// The name that the series had when the backup was made, if it was continued under another name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_series: Option<String>,
     /// The sequence number of the backup in its series.
     pub sequence: u64,
     /// When the backup began (RFC 3339).
@@ -361,6 +364,11 @@ pub struct ReceiptSummary {
 }
 
 impl ReceiptSummary {
+    /// Returns the series that gave the backup its sequence number. The numbers of joined series are not comparable.
+    pub fn numbered_in(&self) -> &str {
+        self.former_series.as_deref().unwrap_or(&self.series)
+    }
+
     /// Whether `name` identifies the origin of the backup. It can be the series, the host, or a prefix of the
     /// identifier of the cluster, node, replica or machine.
     pub fn is_of(&self, name: &str) -> bool {

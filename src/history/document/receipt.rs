@@ -338,6 +338,11 @@ impl Receipt {
         self.machine.as_ref().map(|machine| machine.host.as_str())
     }
 
+    /// Whether both receipts name a machine, and the identifiers differ.
+    pub fn is_from_other_machine(&self, other: &Self) -> bool {
+        self.machine.as_ref().zip(other.machine.as_ref()).is_some_and(|(own, other)| own.id != other.id)
+    }
+
     /// Returns the facts, with the name of the machine added as `host` and its identifier as `machine`.
     pub fn origin(&self) -> BTreeMap<String, String> {
         let mut facts = self.facts.clone();
@@ -395,6 +400,7 @@ impl From<Receipt> for ReceiptSummary {
         Self {
             product,
             series: family,
+            former_series: None,
             sequence,
             created,
             bytes,

@@ -152,7 +152,9 @@ impl SeriesDecisions {
             receipts.iter().filter(|receipt| self.current_name(&receipt.family) == name).collect();
         let Some(newest) = receipts.iter().max_by_key(|receipt| self.writing_order(receipt)) else { return };
 
-        let differs = |receipt: &&&Receipt| receipt.host() != newest.host() || !newest.secret_opens(receipt);
+        let differs = |receipt: &&&Receipt| {
+            receipt.host() != newest.host() || receipt.is_from_other_machine(newest) || !newest.secret_opens(receipt)
+        };
         let replaced = receipts.iter().filter(differs);
         let acceptance = Acceptance {
             host: newest.host().map(str::to_owned),

@@ -62,7 +62,9 @@ pub(super) fn oldest_first(
             .or(at(file.modified, file_source))
             .or(at(file.newest_member, TimeSource::Member));
         let sequence = match file.receipt {
-            Some(receipt) => Some((format!("{}/{}", parent_path_str(file.path), receipt.series), receipt.sequence)),
+            Some(receipt) => {
+                Some((format!("{}/{}", parent_path_str(file.path), receipt.numbered_in()), receipt.sequence))
+            }
             // `shop.tar` follows `shop.tar.1`. Without a `shop.tar`, the numbers could also count upwards.
             None if is_rotated => {
                 Some((String::new(), u64::MAX - rotation(file).map_or(0, |number| u64::from(number) + 1)))

@@ -13,6 +13,7 @@ mod encrypt;
 mod fake_client;
 mod fixture;
 mod images;
+mod joined_series;
 mod live_sqlite;
 mod msr;
 mod new_warnings;

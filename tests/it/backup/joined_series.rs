@@ -1,0 +1,62 @@
+//! A job that moves to another machine. GNU tar writes the archives, and the files of each machine are the oracle.
+
+use crate::support::by_tier;
+use crate::support::random::Random;
+use crate::support::shell::Shell;
+
+/// `back_up MACHINE` changes a file and backs up the machine's directory. A machine is a pair of namespaces.
+const FUNCTIONS: &str = r#"
+    back_up() (
+        cd $1; sleep 1.01; echo $1 | md5sum | cut -c-32 > id; date +%N > data/file-$((RANDOM % 3)); sleep 0.02
+        unshare --uts --mount sh -c 'hostname $0 && mount --bind id /etc/machine-id && exec "$@"' $1 \
+            veritar backup command --name app --to ../b --unencrypted --keep-last 1 --suffix tar "${@:2}" \
+            -- tar -g snapshot -c data
+    )
+    full() { rm -f $1/snapshot; back_up "$@"; }
+    join() { veritar series b --continue command/old/app=command/new/app --accept command/new/app; }
+"#;
+
+/// Returns `None` if the test may not create namespaces.
+fn two_machines() -> Option<Shell> {
+    let shell =
+        Shell::new("mkdir -p b {old,new}/data; for host in old new; do seq -f $host%g 9000 > $host/data/text; done");
+    (shell.run("unshare --uts --mount mount --bind old/data/text /etc/machine-id").0 == 0).then_some(shell)
+}
+
+#[test]
+fn the_restore_steps_give_the_files_of_the_new_machine() {
+    let forgotten_timer = ["back_up new; full old", "back_up old", "true"];
+    for seed in 0..by_tier(3, 15) {
+        let Some(shell) = two_machines() else { return };
+        let mut random = Random::new(seed as u64);
+        let mut script = String::from("full old");
+        for _ in 0..1 + random.below(2) {
+            script += ["; full old", "; back_up old"][random.below(2)];
+        }
+        script += ["; full new", "; full new; back_up new", "; full new; back_up old"][random.below(3)];
+        script += &format!("; join; {}; back_up new", forgotten_timer[seed % 3]);
+        shell.ok(&format!("{FUNCTIONS}{script}"));
+
+        let report: serde_json::Value = serde_json::from_str(&shell.ok("veritar audit b --format json")).unwrap();
+        let step = report["series"][0]["steps"][0]["command"].as_str().unwrap();
+        shell.ok(&format!("# {script}\n{step}\ndiff -r restored-*/data new/data"));
+    }
+}
+
+#[test]
+fn uploads_that_did_not_move_are_kept_until_their_loss_is_accepted() {
+    let Some(shell) = two_machines() else { return };
+    let run = |script: &str| shell.ok(&format!("{FUNCTIONS}{script}"));
+    run("mkdir old/data/uploads; seq 9 | tee old/data/uploads/{1..60}; full old; full old; full new; join");
+    assert!(run("veritar status b").contains("b/app-new-"));
+    assert!(run("full new 2>&1").contains("--accept-loss data/uploads"));
+    run("tar -tf b/app-old-*.tar data/uploads/60");
+    let archives = run("ls b/*.tar");
+    assert_eq!(archives.lines().count(), 2, "{archives}");
+
+    let announced = run("full new --accept-loss data/uploads --dry-run | grep delete");
+    assert!(archives.lines().all(|archive| announced.contains(archive)), "{announced}");
+    let output = run("full new --accept-loss data/uploads 2>&1");
+    assert!(!output.contains("loss/"), "{output}");
+    assert_eq!(run("ls b/*.tar").lines().count(), 1);
+}
