@@ -33,7 +33,7 @@ deny:
 bench:
     cargo bench --locked --bench whole --bench frames
 
-# check that what worked with the released versions still works; takes half an hour the first time
+# check that what worked with the released versions still works; takes over an hour the first time
 released:
     tests/released/check.py
 
