@@ -32,6 +32,7 @@ import tempfile
 
 # Importing a module must not leave a cache in the repository.
 sys.dont_write_bytecode = True
+import selection
 import wording
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -304,19 +305,19 @@ def compare_scripts(directory):
         return [difference for differences in pool.map(compare, names) for difference in differences]
 
 
+def tests_of_program(directory):
+    """Returns the names of the version's tests that say something about today's program."""
+    listed = re.findall(r"^(\S+): test$", run(directory / "tests", "--list")[1], re.MULTILINE)
+    library_tests = selection.library_tests(directory / "source/tests/it")
+    return [name for name in listed if name not in library_tests and NOT_RUN.isdisjoint(name.split("::"))]
+
+
 def failed_tests(directory):
     """Runs the version's tests with today's program, and returns each failed test with the line at which it fails."""
     failures_log, forgiven_log = directory / "failures.log", directory / "forgiven.log"
     forgiven_log.write_text("")
     environment = {name: value for name, value in os.environ.items() if name != "VERITAR_NIGHTLY"}
     environment["RELEASED_FORGIVEN_LOG"] = str(forgiven_log)
-
-    modules = []
-    for module in (directory / "source/tests/it").iterdir():
-        texts = [path.read_text() for path in (module.rglob("*.rs") if module.is_dir() else [module]) if path.suffix == ".rs"]
-        # Modules that never start the program only test the old library.
-        if module.stem not in NOT_RUN and re.search(r"CARGO_BIN_EXE|\bcli::|\blaunch::", "".join(texts)):
-            modules.append(f"{module.stem}::")
 
     def failures(*arguments):
         output = run(directory / "tests", *arguments, cwd=directory / "source", env=environment)[1]
@@ -331,9 +332,7 @@ def failed_tests(directory):
         listed = re.findall(r"^    (\S+)$", output.rpartition("\nfailures:\n")[2], re.MULTILINE) if "FAILED" in summary[0] else []
         return {name: places.get(name, "") for name in listed}
 
-    # In versions that group their tests by crate, the modules of NOT_RUN are one level deeper.
-    skipped = [word for name in sorted(NOT_RUN) for word in ("--skip", f"::{name}::")]
-    failed = failures(*modules, *skipped, "--test-threads", str(TEST_THREADS))
+    failed = failures("--exact", "--test-threads", str(TEST_THREADS), *tests_of_program(directory))
     if failed:
         # Repeat the failed tests one at a time, because some have time limits that a busy machine exceeds.
         failed = failures("--exact", "--test-threads", "1", *failed)
