@@ -347,10 +347,14 @@ impl<'a> WitnessConditions<'a> {
     /// Returns whether both archives are from one machine, or the user has accepted that `old` is replaced. A forgotten
     /// timer on a replaced machine must not delete the archives of its successor.
     fn may_replace_machine(&self, newer: &Receipt, old: &Receipt) -> bool {
-        // An earlier release recorded only the machines, but not the archives.
         let decision = self.decisions.series.get(self.decisions.current_name(&old.family));
-        let Some(acceptance) = decision.and_then(|decision| decision.accepted.as_ref()) else { return true };
-        !newer.is_from_other_machine(old) || acceptance.covers(old)
+        let is_accepted = match decision.and_then(|decision| decision.accepted.as_ref()) {
+            Some(acceptance) => acceptance.covers(old),
+            // An earlier release recorded only the machines, but not the archives. It wrote no baselines, so an archive
+            // with a baseline came after that decision.
+            None => old.baseline.is_none(),
+        };
+        is_accepted || !newer.is_from_other_machine(old)
     }
 
     /// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact

@@ -1,8 +1,8 @@
 //! A job that moves to another machine. GNU tar writes the archives, and the files of each machine are the oracle.
 
-use crate::support::by_tier;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
+use crate::support::{by_tier, is_nightly};
 
 /// `back_up MACHINE` changes a file and backs up the machine's directory. A machine is a pair of namespaces.
 const FUNCTIONS: &str = r#"
@@ -16,11 +16,17 @@ const FUNCTIONS: &str = r#"
     join() { veritar series b --continue command/old/app=command/new/app --accept command/new/app; }
 "#;
 
-/// Returns `None` if the test may not create namespaces.
+/// Returns `None` if the test may not create namespaces. A nightly run requires them.
 fn two_machines() -> Option<Shell> {
     let shell =
         Shell::new("mkdir -p b {old,new}/data; for host in old new; do seq -f $host%g 9000 > $host/data/text; done");
-    (shell.run("unshare --uts --mount mount --bind old/data/text /etc/machine-id").0 == 0).then_some(shell)
+    let (code, _, error) = shell.run("unshare --uts --mount mount --bind old/data/text /etc/machine-id");
+    if code != 0 {
+        assert!(!is_nightly(), "a second machine cannot be simulated: {error}");
+        println!("skipped: a second machine cannot be simulated: {error}");
+        return None;
+    }
+    Some(shell)
 }
 
 #[test]
@@ -41,6 +47,16 @@ fn the_restore_steps_give_the_files_of_the_new_machine() {
         let step = report["series"][0]["steps"][0]["command"].as_str().unwrap();
         shell.ok(&format!("# {script}\n{step}\ndiff -r restored-*/data new/data"));
     }
+}
+
+#[test]
+fn a_forgotten_timer_deletes_nothing_after_a_join_by_an_earlier_release() {
+    let Some(shell) = two_machines() else { return };
+    // That release wrote only `.veritar-series.json`.
+    shell.ok(&format!(
+        "{FUNCTIONS} full old; full new; join; rm b/.veritar-accepted.json; full new; full old
+        tar -xf b/app-new-*.tar; diff -r data new/data"
+    ));
 }
 
 #[test]
