@@ -1,6 +1,5 @@
 //! Dumps as SQL by real servers. What a dump says is compared with the database, and a dump that passes is restored.
 
-use std::path::Path;
 use std::process::Command;
 
 use veritar_core::Limits;
@@ -12,7 +11,9 @@ use veritar_verify::{Archive, Verdict};
 
 use super::postgres::Server;
 use super::{codes, fact, run_probe};
+use crate::support::databases::MARIADB;
 use crate::support::launch::veritar;
+use crate::support::shell::Shell;
 use crate::support::{pieces, program, verify_source, whole};
 
 fn run(content: &[u8]) -> ProbeResult {
@@ -116,13 +117,9 @@ SQL
     }
 }
 
-/// Starts a server, and writes dumps of a small database.
-const MARIADB: &str = r#"
-    mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
-    mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
-    trap 'kill $!; wait' EXIT
+/// Writes dumps of a small database.
+const MARIADB_DUMPS: &str = r#"
     options="--no-defaults -S s -u root"
-    for try in $(seq 300); do mariadb-admin $options ping > /dev/null 2>&1 && break; sleep 0.1; done
     mariadb $options <<'SQL'
 create database shop; create database restored; use shop;
 create table goods (number int primary key, name text, picture blob, flag bit(1)) comment 'it\'s\nnew';
@@ -155,22 +152,11 @@ SQL
 #[test]
 #[ignore = "nightly: starts MariaDB"]
 fn dumps_by_mariadb() {
-    let names = ["mariadbd", "mariadb-install-db", "mariadb-dump"];
-    let paths = ["/usr/sbin", "/usr/bin"];
-    let missing = names.iter().find(|name| !paths.iter().any(|folder| Path::new(folder).join(name).is_file()));
-    if let Some(name) = missing {
-        crate::support::report_missing_program("dumps_by_mariadb", name);
+    if !program("dumps_by_mariadb", "mariadb-install-db") {
         return;
     }
-    let folder = tempfile::tempdir().unwrap();
-    let output = Command::new("/bin/bash")
-        .args(["-e", "-c", MARIADB])
-        .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin")
-        .current_dir(folder.path())
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let read = |name: &str| std::fs::read(folder.path().join(name).with_extension("sql")).unwrap();
+    let shell = Shell::new(&format!("{MARIADB}{MARIADB_DUMPS}"));
+    let read = |name: &str| shell.read(&format!("{name}.sql"));
     assert_only_whole("dump", &read("dump"), "\n-- Dump completed");
     for (name, code) in [("new", "dump/no-table"), ("unfilled", "dump/no-rows"), ("narrow", "dump/lost-characters")] {
         assert_eq!(codes(&run(&read(name))), [code], "{name}");

@@ -15,7 +15,7 @@ use std::process::Command;
 
 use super::{Rehearsals, Report, as_dump, can_restore_dumps};
 use crate::probe::postgres::{Server, all_versions};
-use crate::support::databases::MARIADB;
+use crate::support::databases::{MARIADB, SHOP};
 use crate::support::launch::{VERITAR, wrapper};
 use crate::support::shell::Shell;
 use crate::support::{is_root, program};
@@ -162,7 +162,7 @@ fn without_the_sandbox_the_dump_reaches_everything() {
     let outside = Outside::new();
     let [mariadb, sqlite] = CLIENTS.map(|client| outside.write_client_dump(client).display().to_string());
     let done = Shell::new("").ok(&format!(
-        "{MARIADB} export PRIVATE_VARIABLE=1; mariadb shop < {mariadb}; sqlite3 db < {sqlite}
+        "{MARIADB}{SHOP} export PRIVATE_VARIABLE=1; mariadb shop < {mariadb}; sqlite3 db < {sqlite}
          mariadb -N shop -e 'select count(*) from done'; sqlite3 db 'select count(*) from done'"
     ));
     assert_eq!((done.as_str(), outside.effects()), ("5\n5\n", (2, 2)));

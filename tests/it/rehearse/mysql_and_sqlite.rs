@@ -4,7 +4,7 @@ use veritar_archive::SqlEngine;
 use veritar_probe::ClientOutlineReader;
 
 use super::has_user_namespaces;
-use crate::support::databases::{FOLLOW, MARIADB};
+use crate::support::databases::{FOLLOW, MARIADB, SHOP};
 use crate::support::shell::Shell;
 use crate::support::{by_tier, program};
 
@@ -53,7 +53,7 @@ fn mariadb_steps_restore_what_the_rehearsal_does() {
     for options in all.into_iter().take(by_tier(1, all.len())) {
         let shell = Shell::new("");
         let out = shell.ok(&format!(
-            r#"{FOLLOW}{VERDICT}{MARIADB}{OBJECTS}
+            r#"{FOLLOW}{VERDICT}{MARIADB}{SHOP}{OBJECTS}
             mariadb-dump --routines {options} > db.sql; verdict db.sql
             mariadb -e 'drop database shop; drop user app'; follow db.sql > log
             diff <(jq -r '.archives[0] | .databases[].locale, .tables[].restored' rehearsal; echo 6) <(
@@ -79,7 +79,7 @@ fn mariadb_dumps_that_lose_data_fail() {
         return;
     }
     let out = Shell::new("").ok(&format!(
-        r#"{VERDICT}{MARIADB}{OBJECTS}
+        r#"{VERDICT}{MARIADB}{SHOP}{OBJECTS}
         mariadb-dump shop > db.sql; verdict db.sql
         mariadb-dump --routines shop > good
         for edit in 's/(3,/(1,/' 's/`note` text/`note` char(3)/' 's/^-- Dump completed/CALL tidy();\n&/'; do
@@ -104,7 +104,7 @@ fn restored_events_are_disabled_and_restored_accounts_can_log_in() {
         return;
     }
     let out = Shell::new("").ok(&format!(
-        r#"{MARIADB}
+        r#"{MARIADB}{SHOP}
         mariadb shop -e "create user app@localhost identified by 'x'; create event tidy on schedule every 1 day do delete from goods"
         mariadb-dump -E shop > a.sql; sed 's/ ENABLE DO/ DO/' a.sql > b.sql; mariadb-dump -A > all.sql
         for name in a b; do veritar restore-script $name.sql --database $name 2> log | mariadb; grep -q disabled log; done

@@ -1,5 +1,6 @@
 //! Compares the built-in rule sets with the programs that write and restore the backups.
 
+use crate::support::databases::MARIADB;
 use crate::support::program;
 use crate::support::shell::Shell;
 
@@ -76,12 +77,7 @@ fn images_pass_without_a_warning_if_containerd_unpacks_them() {
 
 /// Dumps a small database, and then restores and verifies the dump without each of its table files.
 const MYDUMPER: &str = r#"
-    export PATH=$PATH:/usr/sbin
-    mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal > log 2>&1
-    mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
-    trap 'kill $!; wait' EXIT
     sql() { mariadb --no-defaults -S s -u root -N -e "$1"; }
-    for try in $(seq 600); do sql 'select 1' > /dev/null 2>&1 && break; sleep 0.1; done
     sql "create database shop; use shop; create table goods (name text); insert into goods values ('salt');
         create table people (name text); insert into people values ('a'); create view cheap as select * from goods"
     mydumper -S s -u root -B shop --compress --routines --triggers -o good
@@ -96,7 +92,8 @@ const MYDUMPER: &str = r#"
 #[ignore = "nightly: starts MariaDB"]
 fn dumps_pass_if_myloader_restores_them() {
     if program("dumps_pass_if_myloader_restores_them", "mydumper") {
-        assert_eq!(Shell::new("true").ok(MYDUMPER), "nothing 0 0\nshop.goods-schema.sql.gz 1 1\nmetadata 1 1\n");
+        let out = Shell::new("").ok(&format!("{MARIADB}{MYDUMPER}"));
+        assert_eq!(out, "nothing 0 0\nshop.goods-schema.sql.gz 1 1\nmetadata 1 1\n");
     }
 }
 

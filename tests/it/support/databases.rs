@@ -35,14 +35,24 @@ pub fn has_postgres(test: &str) -> bool {
     is_installed
 }
 
-/// Starts a MariaDB server with two rows in the database `shop`, and directs the clients to it.
+/// Starts an empty MariaDB server with the socket `s`, and directs the clients to it.
+///
+/// Each server needs its own temporary directory: on start-up it deletes all temporary tables there, even those that
+/// another server is using.
 pub const MARIADB: &str = r#"
     PATH=$PATH:/usr/sbin
-    mariadb-install-db --no-defaults --user=root --datadir=$PWD/data --auth-root-authentication-method=normal --skip-test-db > log 2>&1
-    mariadbd --no-defaults --user=root --datadir=$PWD/data --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > log 2>&1 &
+    mkdir server-tmp
+    server_options=(--no-defaults --user=root --datadir=$PWD/data --tmpdir=$PWD/server-tmp)
+    server_failed() { cat server-log >&2; exit 1; }
+    mariadb-install-db "${server_options[@]}" --auth-root-authentication-method=normal --skip-test-db > server-log 2>&1 || server_failed
+    mariadbd "${server_options[@]}" --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > server-log 2>&1 &
     trap "kill $!; wait" EXIT
     printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf
-    until mariadb-admin ping > log 2>&1; do kill -0 $!; sleep 0.1; done
+    until mariadb-admin ping > log 2>&1; do kill -0 $! || server_failed; sleep 0.1; done
+"#;
+
+/// Follows [`MARIADB`], and creates the database `shop` with two rows.
+pub const SHOP: &str = r#"
     goods() { mariadb -N -e "select count(*) from $1.goods"; }
     mariadb -e 'create database shop; create table shop.goods (x int); insert into shop.goods values (1), (2)'
 "#;

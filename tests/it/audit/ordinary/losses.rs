@@ -5,7 +5,7 @@ use veritar_core::{TableSize, TableSizes};
 use veritar_history::{Baseline, CensusTaker, DatabaseSize, ItemChoices, Sighting};
 
 use super::{AUDIT, audit, json_of};
-use crate::support::databases::{MARIADB, POSTGRES, has_postgres};
+use crate::support::databases::{MARIADB, POSTGRES, SHOP, has_postgres};
 use crate::support::random::Random;
 use crate::support::shell::Shell;
 use crate::support::{by_tier, program};
@@ -210,7 +210,7 @@ fn lost_tables_are_found_in_dumps_of_mariadb() {
     let tables = "mariadb shop -e 'create table `my users` select * from seq_1_to_999; create database wiki; create table wiki.pages select 1 x'";
     let dump = "mariadb-dump -A > all.sql; mariadb-dump shop > one.sql; mariadb-dump -c --skip-extended-insert shop > rows.sql";
     let lost = lost_on_server(
-        &format!("{MARIADB}{tables}"),
+        &format!("{MARIADB}{SHOP}{tables}"),
         dump,
         "mariadb shop -e 'delete from `my users` where seq > 9; drop database wiki'",
     );

@@ -1,6 +1,6 @@
 //! Runs the restore steps that the text report prints, against real servers, and compares what comes back.
 
-use crate::support::databases::{FOLLOW, MARIADB, POSTGRES, has_postgres};
+use crate::support::databases::{FOLLOW, MARIADB, POSTGRES, SHOP, has_postgres};
 use crate::support::ports::port;
 use crate::support::shell::Shell;
 use crate::support::{by_tier, program};
@@ -95,7 +95,7 @@ fn mariadb_dumps_come_back_without_touching_live_data() {
         return;
     }
     let out = run(&format!(
-        r#"{MARIADB}
+        r#"{MARIADB}{SHOP}
         mariadb-dump shop | gzip > b/one.sql.gz; mariadb-dump --databases shop > b/named.sql
         mariadb-dump --all-databases > b/all.sql; tar -cf b/site.tar -C b one.sql.gz
 
@@ -115,7 +115,7 @@ fn no_spelling_of_a_database_lets_a_dump_overwrite_it() {
         return;
     }
     let out = run(&format!(
-        r#"{MARIADB}
+        r#"{MARIADB}{SHOP}
         mariadb-dump --databases shop > named
         mariadb-dump --databases shop --skip-quote-names > b/bare.sql
         mariadb-dump --databases shop --compatible=ansi > b/ansi.sql
