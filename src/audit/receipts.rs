@@ -66,6 +66,8 @@ fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Ve
         // A backup that was made after the end of its series does not count as ended.
         summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
         summary.former_series = (receipt.family != id.name).then(|| receipt.family.clone());
+        let in_series = receipts.iter().zip(&ids).filter(|(_, other)| *other == id).map(|(other, _)| *other);
+        summary.competing_archive = decisions.competitor(receipt, in_series).map(|other| other.archive.clone());
         let is_name_used_by_other_machine =
             ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
         summary.series = match (&id.host, &id.machine) {

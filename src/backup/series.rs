@@ -101,6 +101,9 @@ pub fn join_series(
             receipts.iter().filter_map(|earlier| earlier.machine.as_ref()).any(|writer| writer.owns_unnamed);
         machine.owns_unnamed = has_unnamed || has_adopted;
     }
+    if let Some(competitor) = history.decisions.competitor(receipt, receipts.iter()) {
+        warn_about_competitor(receipt, competitor, directory);
+    }
     warn_about_other_machines(receipt, &id, &others, directory);
     warn_about_abandoned_series(receipt, &id, &others, history, directory);
 
@@ -293,6 +296,16 @@ fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>)
         names.remove(1);
     }
     names
+}
+
+fn warn_about_competitor(receipt: &mut Receipt, competitor: &Receipt, directory: &Path) {
+    let host = escaped_short(competitor.host().unwrap_or_default().as_bytes());
+    let (directory, name) = (escaped_path(directory), escaped_short(receipt.family.as_bytes()));
+    receipt.add_warning(format!(
+        "another machine ({host}) also writes to the series {name}, so its newest backup may have outdated data; stop \
+         the job on the replaced machine, make a backup on the other one, and then run \
+         `veritar series {directory} --accept {name}`"
+    ));
 }
 
 /// Warns if another machine writes a series of the same name. `others` are the receipts of all other series.

@@ -1608,6 +1608,10 @@ codes! {
         "a chain of incremental backups lacks an archive",
         "Each archive has only the changes since the one before. A restore succeeds without the missing one, but lacks the files that were added or changed in that run.",
         "Put the missing archive back, or make a full backup. If the job did not run and tar only excluded these files, nothing is lost.";
+    AUDIT_TWO_MACHINES = "audit/two-machines", Warning, Fail,
+        "two machines write to a series after one has replaced the other",
+        "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",
+        "Restore the archive of the machine that is in use. Stop the job on the other one, make a backup, and then run `veritar series DIRECTORY --accept SERIES`.";
     AUDIT_OLDER_DAMAGED = "audit/older-damaged", Info, Fail,
         "an older backup of a series does not pass",
         "You cannot go back to the state of that day. If the archive was once intact, its disk may be failing.",

@@ -3,12 +3,12 @@
 //! There are two signs: unchanged files that the previous archive does not know, and a pause in the schedule. The first
 //! alone may be a new file that tar was told to exclude. The second alone may be a night on which the job did not run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
-use veritar_core::{base_name_str, counted, parent_path_str};
+use veritar_core::{base_name_str, counted, parent_path_str, to_u64};
 use veritar_history::document::ArchiveRecord;
 
 use super::backup::{Backup, Condition};
@@ -54,7 +54,8 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         let is_late = usual
             .zip(interval(previous, backup))
             .map(|(usual, own)| own > usual * 3 / 2 && !is_weekend_between(previous, backup));
-        let skips_number = skips_number(previous, backup) && !follows_join(backup, backups);
+        let between = backup.predecessor.and_then(|first| backups.get(first + 1..position)).unwrap_or_default();
+        let skips_number = skips_number(previous, between, backup) && !follows_join(backup, backups);
         let is_on_time = is_late == Some(false) && intervals.len() > MIN_INTERVALS && !skips_number;
         let has_pause = is_late == Some(true) && usual >= Some(HALF_A_DAY);
         // A differential backup needs only the full one.
@@ -80,9 +81,13 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
     gaps
 }
 
-fn skips_number(previous: &Backup, backup: &Backup) -> bool {
-    let numbers = previous.sequence.as_ref().zip(backup.sequence.as_ref());
-    numbers.is_some_and(|((scope, first), (later_scope, next))| scope == later_scope && next.saturating_sub(*first) > 1)
+/// Whether a sequence number is missing. The backups `between` the two are those of other machines.
+fn skips_number(previous: &Backup, between: &[Backup], backup: &Backup) -> bool {
+    let (Some(first), Some(next)) = (&previous.sequence, &backup.sequence) else { return false };
+    let numbers = between.iter().filter_map(|other| other.sequence.as_ref());
+    let taken: BTreeSet<_> = numbers.filter(|number| first < *number && *number < next).collect();
+    let ((scope, first), (later_scope, next)) = (first, next);
+    scope == later_scope && next.saturating_sub(*first) > 1 + to_u64(taken.len())
 }
 
 /// Whether `backup` took its number from a series that was joined to its own, and that had counted further.

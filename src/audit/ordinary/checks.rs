@@ -176,6 +176,7 @@ impl<'a> Checks<'a> {
         self.report_unreadable(position);
         self.report_damaged(position);
         self.check_rehearsals(newest);
+        self.report_other_machine(newest);
 
         if recent.is_some() {
             self.report_missed();
@@ -366,6 +367,16 @@ impl<'a> Checks<'a> {
             let unread =
                 explained(finding(&code::AUDIT_PART_UNREADABLE, message), why, code::AUDIT_PART_UNREADABLE.fix);
             self.findings.push(unread);
+        }
+    }
+
+    fn report_other_machine(&mut self, newest: &Backup) {
+        let receipt = self.record(newest).and_then(|record| record.receipt.as_ref());
+        if let Some(other) = receipt.and_then(|receipt| receipt.competing_archive.as_ref()) {
+            let (newest, other) = (newest.name(), escaped_short(other.as_bytes()));
+            let message =
+                format!("{newest} is the newest backup, but {other} from another machine may have the current data");
+            self.add(finding(&code::AUDIT_TWO_MACHINES, message));
         }
     }
 

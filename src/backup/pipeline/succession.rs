@@ -4,7 +4,7 @@
 
 use veritar_core::{KnownSecrets, escaped_path, escaped_short};
 use veritar_history::Baseline;
-use veritar_history::document::{Overall, Receipt};
+use veritar_history::document::{Overall, Receipt, last_without_baseline};
 use veritar_verify::verify_with_facts;
 
 use super::BackupOptions;
@@ -49,7 +49,8 @@ pub(super) fn join_series(
 /// Returns the baseline after the latest good backup.
 ///
 /// Earlier releases took no census. If one of them made the latest backup, that archive or chain is read here, because
-/// retention could otherwise delete the last copy of an item that the new backup lacks.
+/// retention could otherwise delete the last copy of an item that the new backup lacks. The same applies to the last
+/// backup of each joined series.
 pub(super) fn baseline(
     series: &JoinedSeries,
     directory: &TargetDirectory,
@@ -58,8 +59,28 @@ pub(super) fn baseline(
 ) -> Baseline {
     let mut baseline = series.baseline(|archive| directory.full_receipt(archive)?.baseline);
 
-    let newest_first = series.receipts.iter().rev().filter(|receipt| receipt.has_passed());
-    let mut unread: Vec<&Receipt> = newest_first.take_while(|receipt| receipt.baseline.is_none()).collect();
+    let mut unread = last_without_baseline(series.receipts.iter());
+    baseline.read_archives.retain(|archive| unread.iter().any(|last| last.archive == *archive));
+    unread.retain(|last| !baseline.read_archives.contains(&last.archive));
+    for last in unread {
+        let is_own = |receipt: &&Receipt| receipt.has_passed() && receipt.has_same_writer(last);
+        let own: Vec<&Receipt> = series.receipts.iter().filter(is_own).collect();
+        if baseline.is_empty() || own.iter().any(|receipt| receipt.baseline.is_some()) {
+            read_last_chain(&mut baseline, &own, options, context);
+        } else {
+            let mut joined = Baseline::default();
+            read_last_chain(&mut joined, &own, options, context);
+            if !joined.is_empty() {
+                baseline.join(joined);
+            }
+        }
+    }
+    baseline
+}
+
+/// Adds the last chain in `receipts` to `baseline`, as far as an earlier release has written it.
+fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &BackupOptions, context: &BackupContext) {
+    let mut unread: Vec<_> = receipts.iter().rev().take_while(|receipt| receipt.baseline.is_none()).collect();
     if let Some(full) = unread.iter().position(|receipt| !receipt.may_be_incremental()) {
         unread.truncate(full + 1);
     }
@@ -70,9 +91,11 @@ pub(super) fn baseline(
         let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
         let Ok(verified) = verify_with_facts(archive, &options.verify, &mut secrets) else { continue };
         let census = verified.facts.census.as_deref();
-        earlier.add_to_baseline(&mut baseline, census, !earlier.is_unencrypted(), &options.items);
+        earlier.add_to_baseline(baseline, census, !earlier.is_unencrypted(), &options.items);
+        if census.is_some() {
+            baseline.read_archives.insert(earlier.archive.clone());
+        }
     }
-    baseline
 }
 
 /// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets
@@ -148,7 +171,10 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
         let stored = |archive: &str| series.receipts.iter().find(|known| known.archive == archive)?.baseline.clone();
-        assumed.baseline = latest.baseline.is_some().then(|| series.baseline(stored));
+        let mut baseline = series.baseline(stored);
+        let to_read = last_without_baseline(series.receipts.iter());
+        baseline.read_archives.extend(to_read.iter().map(|last| last.archive.clone()));
+        assumed.baseline = Some(baseline);
     }
     if receipt.content_bytes.is_none() {
         assumed.bytes = latest.bytes;

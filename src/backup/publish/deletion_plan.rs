@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use veritar_history::Loss;
-use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller};
+use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller, last_without_baseline};
 
 use super::chains::{Chain, chains, needed_by};
 use super::keep::{KeepReason, Retention, keep_in_both_orders};
@@ -235,6 +235,7 @@ struct WitnessConditions<'a> {
     released: Option<ReleasedSecrets<'a>>,
     /// The receipts that have a baseline, oldest first.
     compared: Vec<&'a Receipt>,
+    last_without_baseline: Vec<&'a Receipt>,
 }
 
 impl<'a> WitnessConditions<'a> {
@@ -257,7 +258,8 @@ impl<'a> WitnessConditions<'a> {
 
         let compared = archives.iter().map(|archive| &archive.receipt).filter(|receipt| receipt.baseline.is_some());
         let released = ReleasedSecrets::new(archives, decisions, series);
-        Self { decisions, previous_hosts, released, compared: compared.collect() }
+        let last_without_baseline = last_without_baseline(archives.iter().map(|archive| &archive.receipt));
+        Self { decisions, previous_hosts, released, compared: compared.collect(), last_without_baseline }
     }
 
     /// Returns the receipt that lists what `backup` lacks. An earlier release lists nothing, so its backups are assumed
@@ -310,6 +312,7 @@ impl<'a> WitnessConditions<'a> {
         }
 
         candidates.retain(|newer| was_compared_with(self.with_losses(&newer.receipt), old));
+        candidates.retain(|newer| !self.is_unread(self.with_losses(&newer.receipt), old));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::NotCompared);
         }
@@ -347,14 +350,13 @@ impl<'a> WitnessConditions<'a> {
     /// Returns whether both archives are from one machine, or the user has accepted that `old` is replaced. A forgotten
     /// timer on a replaced machine must not delete the archives of its successor.
     fn may_replace_machine(&self, newer: &Receipt, old: &Receipt) -> bool {
-        let decision = self.decisions.series.get(self.decisions.current_name(&old.family));
-        let is_accepted = match decision.and_then(|decision| decision.accepted.as_ref()) {
-            Some(acceptance) => acceptance.covers(old),
-            // An earlier release recorded only the machines, but not the archives. It wrote no baselines, so an archive
-            // with a baseline came after that decision.
-            None => old.baseline.is_none(),
-        };
-        is_accepted || !newer.is_from_other_machine(old)
+        !newer.is_from_other_machine(old) || self.decisions.acceptance_of(old).is_some()
+    }
+
+    /// Returns whether `old` is the last backup of a joined series, and `newer` knows nothing about its contents.
+    fn is_unread(&self, newer: &Receipt, old: &Receipt) -> bool {
+        let was_read = newer.baseline.as_ref().is_some_and(|baseline| baseline.read_archives.contains(&old.archive));
+        !was_read && self.last_without_baseline.iter().any(|last| last.archive == old.archive)
     }
 
     /// Returns whether `newer` lacks an item that `old` may be the last to have. A loss no longer counts if the intact

@@ -342,7 +342,8 @@ impl Series {
         let mut unopened = 0;
         let mut secret_changed = None;
         if let Some(last) = last_good {
-            unopened = comparable.iter().filter(|run| !last.receipt.secret_opens(&run.receipt)).count();
+            let encrypted = comparable.iter().filter(|run| !run.receipt.is_unencrypted());
+            unopened = encrypted.filter(|run| !last.receipt.secret_opens(&run.receipt)).count();
             if unopened > 0
                 && let Some(secret) = &last.receipt.secret
             {

@@ -57,13 +57,16 @@ pub struct Baseline {
     /// names can have another salt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     joined: Vec<Baseline>,
+    /// The archives of earlier releases that were read for the comparison, because their receipts have no baseline.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub read_archives: BTreeSet<String>,
 }
 
 impl Baseline {
     /// Returns a baseline that has seen all backups of a series. `stored` has their archive names and baselines, newest
     /// first. `load` returns the baseline of an archive with its items, and is normally called only for the newest one.
     pub fn of_series(stored: &[(&str, &Self)], mut load: impl FnMut(&str) -> Option<Self>) -> Self {
-        let mut stored_with_census = stored.iter().filter(|(_, baseline)| baseline.backups > 0);
+        let mut stored_with_census = stored.iter().filter(|(_, baseline)| !baseline.is_empty());
         let mut combined = stored_with_census.find_map(|(archive, _)| load(archive)).unwrap_or_default();
         for (archive, baseline) in stored_with_census {
             if !combined.has_seen(baseline)
@@ -76,12 +79,21 @@ impl Baseline {
         combined
     }
 
-    fn join(&mut self, mut other: Self) {
+    /// Adds the baseline of another series. Data is easily left behind when a job moves, so the next backup must have
+    /// even those items that are too recent to be expected otherwise.
+    pub fn join(&mut self, mut other: Self) {
+        self.items.values_mut().chain(other.items.values_mut()).for_each(Tracked::establish);
+        self.read_archives.append(&mut other.read_archives);
         self.since = self.since.min(other.since);
         self.ancestry.merge(&std::mem::take(&mut other.ancestry));
         self.losses.extend(other.losses.iter().cloned());
         self.joined.append(&mut other.joined);
         self.joined.push(other);
+    }
+
+    /// Whether no backup was compared yet.
+    pub fn is_empty(&self) -> bool {
+        self.backups == 0
     }
 
     /// Whether this baseline has seen the latest backup of `other`. Only then do its losses show which items of that
@@ -163,6 +175,10 @@ impl Baseline {
         self.joined.iter().chain([self]).filter_map(|baseline| baseline.salt.as_deref())
     }
 
+    fn knows(&self, name: &str) -> bool {
+        self.items.contains_key(self.stored_name(name).as_ref())
+    }
+
     fn stored_name<'n>(&self, name: &'n str) -> Cow<'n, str> {
         self.salt.as_ref().map_or(Cow::Borrowed(name), |salt| Cow::Owned(sealed(name, salt)))
     }
@@ -172,6 +188,8 @@ impl Baseline {
         if census.version != Census::VERSION {
             return;
         }
+        let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));
+        let taken_over: BTreeSet<&String> = census.items.keys().filter(is_in_joined).collect();
         self.add_to_joined(census, &backup, choices);
 
         let mut stored = Cow::Borrowed(census);
@@ -195,6 +213,9 @@ impl Baseline {
                     Rank::of(name),
                     is_size_known,
                 );
+                if taken_over.contains(name) {
+                    tracked.establish();
+                }
             }
         }
         self.backups = self.backups.saturating_add(1);

@@ -84,6 +84,13 @@ impl Tracked {
         self.last = None;
     }
 
+    /// Treats a present item as if enough backups in a row had had it. A database is expected without that.
+    pub(super) fn establish(&mut self) {
+        if self.absence.is_none() && !self.is_severe() {
+            self.streak = self.streak.max(MIN_STREAK);
+        }
+    }
+
     /// Whether too little is left in `now`. The smaller of the last two amounts counts, which ignores a peak.
     pub(super) fn has_collapsed(&self, now: &Item, is_size_known: bool) -> bool {
         if self.is_lost() && !self.has_returned(now) {

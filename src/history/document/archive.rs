@@ -342,6 +342,9 @@ pub struct ReceiptSummary {
     /// The name that the series had when the backup was made, if it was continued under another name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_series: Option<String>,
+    /// The newest archive that another machine has added to the series, unless the user has accepted its replacement.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub competing_archive: Option<String>,
     /// The sequence number of the backup in its series.
     pub sequence: u64,
     /// When the backup began (RFC 3339).

@@ -35,7 +35,7 @@ pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, R
 pub use receipt_sizes::{is_much_smaller, is_representative, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};
-pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId};
+pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId, last_without_baseline};
 
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
 pub const TOOL_NAME: &str = "veritar";

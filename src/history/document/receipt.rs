@@ -338,6 +338,11 @@ impl Receipt {
         self.machine.as_ref().map(|machine| machine.host.as_str())
     }
 
+    /// Whether both backups would be in one series even if the user had joined none.
+    pub fn has_same_writer(&self, other: &Self) -> bool {
+        self.family == other.family && !self.is_from_other_machine(other)
+    }
+
     /// Whether both receipts name a machine, and the identifiers differ.
     pub fn is_from_other_machine(&self, other: &Self) -> bool {
         self.machine.as_ref().zip(other.machine.as_ref()).is_some_and(|(own, other)| own.id != other.id)
@@ -401,6 +406,7 @@ impl From<Receipt> for ReceiptSummary {
             product,
             series: family,
             former_series: None,
+            competing_archive: None,
             sequence,
             created,
             bytes,

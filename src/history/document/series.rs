@@ -175,6 +175,16 @@ impl SeriesDecisions {
         acceptance.covers(receipt).then_some(acceptance)
     }
 
+    /// Returns the newest good backup in `series` that is from another machine than `receipt`, and that no acceptance
+    /// covers. It shows that two machines have written to the series since they were joined.
+    pub fn competitor<'r>(&self, receipt: &Receipt, series: impl Iterator<Item = &'r Receipt>) -> Option<&'r Receipt> {
+        // An earlier release did not record which archives were made before the join.
+        let acceptance = self.series.get(self.current_name(&receipt.family))?.accepted.as_ref()?;
+        let competes =
+            |other: &&Receipt| other.has_passed() && other.is_from_other_machine(receipt) && !acceptance.covers(other);
+        series.filter(competes).max_by_key(|other| other.created)
+    }
+
     /// Returns the host that a backup is attributed to. This is the host that wrote it, unless the user has accepted
     /// another host as its replacement.
     pub fn host_of<'a>(&'a self, receipt: &'a Receipt) -> Option<&'a str> {
@@ -243,6 +253,19 @@ impl SeriesDecisions {
         assign_unnamed(&receipts, &mut ids);
         ids
     }
+}
+
+/// Returns the last good backup of each writer in `series`, if an earlier release made it. The contents of such a
+/// backup are only known once its archive is read. `series` is sorted oldest first, and the result newest first.
+pub fn last_without_baseline<'r>(series: impl DoubleEndedIterator<Item = &'r Receipt>) -> Vec<&'r Receipt> {
+    let mut last: Vec<&Receipt> = Vec::new();
+    for receipt in series.rev().filter(|receipt| receipt.has_passed()) {
+        if !last.iter().any(|newer| newer.has_same_writer(receipt)) {
+            last.push(receipt);
+        }
+    }
+    last.retain(|receipt| receipt.baseline.is_none());
+    last
 }
 
 /// Assigns each receipt that names no machine to the series of a host. Such receipts come from the first release.

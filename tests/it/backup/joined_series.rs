@@ -2,7 +2,7 @@
 
 use crate::support::random::Random;
 use crate::support::shell::Shell;
-use crate::support::{by_tier, is_nightly};
+use crate::support::{by_tier, is_nightly, program};
 
 /// `back_up MACHINE` changes a file and backs up the machine's directory. A machine is a pair of namespaces.
 const FUNCTIONS: &str = r#"
@@ -13,11 +13,16 @@ const FUNCTIONS: &str = r#"
             -- tar -g snapshot -c data
     )
     full() { rm -f $1/snapshot; back_up "$@"; }
+    # Earlier releases wrote no baselines.
+    downgrade() { for receipt in b/*.manifest.json; do jq 'del(.baseline)' $receipt > edited; cat edited > $receipt; done; }
     join() { veritar series b --continue command/old/app=command/new/app --accept command/new/app; }
 "#;
 
 /// Returns `None` if the test may not create namespaces. A nightly run requires them.
 fn two_machines() -> Option<Shell> {
+    if !program("joined_series", "jq") {
+        return None;
+    }
     let shell =
         Shell::new("mkdir -p b {old,new}/data; for host in old new; do seq -f $host%g 9000 > $host/data/text; done");
     let (code, _, error) = shell.run("unshare --uts --mount mount --bind old/data/text /etc/machine-id");
@@ -54,9 +59,46 @@ fn a_forgotten_timer_deletes_nothing_after_a_join_by_an_earlier_release() {
     let Some(shell) = two_machines() else { return };
     // That release wrote only `.veritar-series.json`.
     shell.ok(&format!(
-        "{FUNCTIONS} full old; full new; join; rm b/.veritar-accepted.json; full new; full old
+        "{FUNCTIONS} full old; full new; join; rm b/.veritar-accepted.json; full new; downgrade; full old
         tar -xf b/app-new-*.tar; diff -r data new/data"
     ));
+}
+
+#[test]
+fn a_forgotten_timer_is_reported_until_the_user_has_dealt_with_it() {
+    let Some(shell) = two_machines() else { return };
+    let run = |script: &str| shell.ok(&format!("{FUNCTIONS}{script}"));
+    let warnings = || run("veritar audit b | grep -oE 'audit/(two-machines|chain-gap)' | sort -u || true");
+    run("full old; full new; join");
+    assert!(!run("veritar status b").contains("secret"));
+    assert_eq!(warnings(), "");
+
+    assert!(run("full old 2>&1").contains("another machine (new)"));
+    assert_eq!(warnings(), "audit/two-machines\n");
+    run("back_up new; back_up old; back_up new; veritar series b --accept command/new/app");
+    assert_eq!(warnings(), "");
+}
+
+#[test]
+fn no_order_of_upgrade_join_and_forgotten_timer_loses_the_uploads() {
+    let uploads = "mkdir old/data/uploads; seq 9 | tee old/data/uploads/{1..4}";
+    let mut histories = Vec::new();
+    for earlier in ["true", "full old"] {
+        for backups in ["full old; full new", "full old; downgrade; full new", "full old; full new; downgrade"] {
+            for after_join in ["full old", "veritar prune b --keep-last 1"] {
+                histories.push(format!("{earlier}; {uploads}; {backups}; join; {after_join}"));
+            }
+        }
+    }
+    for history in histories.iter().step_by(by_tier(5, 1)) {
+        let Some(shell) = two_machines() else { return };
+        shell.ok(&format!(
+            "{FUNCTIONS}{history}
+            full new; veritar series b --accept command/new/app; full new
+            tar -tf b/app-old-*.tar data/uploads/4
+            full new --accept-loss data/uploads; test $(ls b/*.tar | wc -l) = 1"
+        ));
+    }
 }
 
 #[test]
