@@ -24,8 +24,17 @@ struct Data {
     is_at_end: bool,
 }
 
+/// Where the data of a member has ended.
+#[derive(Clone, Copy)]
+pub(super) enum DataEnd {
+    /// After the number of bytes that its header or descriptor states.
+    AsStated,
+    /// Somewhere else. Damaged deflate data can run on until a later member ends.
+    Elsewhere,
+}
+
 impl ZipWalk<'_> {
-    pub(super) fn read_member(&mut self) -> Result<(), Halt> {
+    pub(super) fn read_member(&mut self) -> Result<DataEnd, Halt> {
         let offset = self.layer.position();
         let header = self.read_record(Record::LocalHeader, LocalHeader::parse)?;
         let header_segment = Segment { offset, bytes: self.layer.position() - offset, kind: "member header" };
@@ -79,7 +88,8 @@ impl ZipWalk<'_> {
 
         let (Some(sums), true) = (stated, data.is_at_end) else { return Err(Halt::Lost) };
         let bytes = self.members.add(offset..self.layer.position(), &header.common, sums);
-        self.hold(bytes)
+        self.hold(bytes)?;
+        Ok(if sums.compressed_bytes == data.compressed_bytes { DataEnd::AsStated } else { DataEnd::Elsewhere })
     }
 
     fn read_data(

@@ -157,7 +157,9 @@ impl ZipWalk<'_> {
     fn read_members(&mut self) -> Result<(), Halt> {
         loop {
             match self.next_record()? {
-                Some(Record::LocalHeader) => self.read_member()?,
+                Some(Record::LocalHeader) => {
+                    self.read_member()?;
+                }
                 Some(_) => return Ok(()),
                 None => self.skip_extra_data()?,
             }

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use veritar_core::{code, to_u64};
 use veritar_io::{MemorySource, Source};
 
+use super::member::DataEnd;
 use super::{Halt, Part, ZipWalk};
 use crate::zip::{Record, Remains};
 
@@ -13,15 +14,18 @@ const MAX_REREADINGS: u64 = 4;
 impl ZipWalk<'_> {
     pub(super) fn salvage_members(&mut self, file: &Bytes, remains: &Remains) -> Result<(), Halt> {
         let mut allowed_bytes = to_u64(file.len()).saturating_mul(MAX_REREADINGS);
-        // Headers before this offset are part of a member's content.
+        // Headers before this offset are part of an intact member's content.
         let mut certain_end = 0;
+        // Headers before this offset are part of a damaged member's content, unless the directory lists them.
+        let mut likely_end = 0;
         for &offset in &remains.headers {
             let position = self.layer.position();
             let is_listed = remains.directory.at(offset).is_some();
             let is_in_truncated_member = position == to_u64(file.len());
             let is_member = is_listed || offset == position || !(remains.has_all_entries || is_in_truncated_member);
             let reread_bytes = position.saturating_sub(offset);
-            if offset < certain_end || !is_member || reread_bytes > allowed_bytes {
+            let is_content = offset < certain_end || (offset < likely_end && !is_listed);
+            if is_content || !is_member || reread_bytes > allowed_bytes {
                 continue;
             }
             allowed_bytes -= reread_bytes;
@@ -29,9 +33,10 @@ impl ZipWalk<'_> {
 
             let was_complete = std::mem::replace(&mut self.is_complete, true);
             match self.read_member() {
-                Ok(()) if self.is_complete || self.next_record()?.is_some() => certain_end = self.layer.position(),
-                Ok(()) | Err(Halt::Lost) if !self.is_limited => {}
-                result => return result,
+                Ok(_) if self.is_complete => certain_end = self.layer.position(),
+                Ok(DataEnd::AsStated) if self.next_record()?.is_some() => likely_end = self.layer.position(),
+                Ok(_) | Err(Halt::Lost) if !self.is_limited => {}
+                result => return result.map(drop),
             }
             self.is_complete &= was_complete;
         }

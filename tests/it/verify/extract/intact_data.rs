@@ -96,6 +96,52 @@ fn any_container_source_and_target_gives_what_the_usual_programs_give() {
     shell.ok("test ! -e forged");
 }
 
+/// Writes the files in `s` to `a.zip`, and damages one of them so that it seems to end where a later one ends.
+const OVERRUN: &str = r#"
+import io, os, random, struct, sys, zipfile
+seed = int(sys.argv[1])
+random.seed(seed)
+damage = ["lost bytes", "block length", "block length and no directory"][seed % 3]
+
+class Pipe(io.BytesIO):
+    def seek(self, *_): raise OSError()
+
+damaged = random.randrange(3)
+last_covered = random.randrange(damaged + 1, 5)
+out, method = (io.BytesIO(), zipfile.ZIP_STORED) if damage == "lost bytes" else (Pipe(), zipfile.ZIP_DEFLATED)
+with zipfile.ZipFile(out, "w", method, compresslevel=0) as archive:
+    for number in range(5):
+        with open(f"s/{number}", "wb") as file:
+            file.write(random.randbytes(6000 if number == damaged else random.randrange(1, 900)))
+        archive.write(f"s/{number}")
+    starts = [member.header_offset for member in archive.infolist()] + [archive.start_dir]
+
+data = bytearray(out.getvalue())
+content = starts[damaged] + 30 + len("s/0")
+covered_bytes = starts[last_covered + 1] - starts[damaged + 1]
+if damage == "lost bytes":
+    del data[content:content + covered_bytes]
+else:
+    assert struct.unpack_from("<BH", data, content) == (1, 6000), "expected a single stored block"
+    struct.pack_into("<Hh", data, content + 1, 6000 + covered_bytes, ~(6000 + covered_bytes))
+if "no directory" in damage:
+    del data[starts[-1] + 10:]
+open("a.zip", "wb").write(data)
+os.remove(f"s/{damaged}")
+"#;
+
+#[test]
+fn a_damaged_zip_member_does_not_hide_later_ones() {
+    let shell = Shell::new(":");
+    shell.write("overrun.py", OVERRUN.as_bytes());
+    for seed in 0..by_tier(9, 60) {
+        shell.ok(&format!("rm -rf s out; mkdir s; python3 overrun.py {seed}"));
+        let report = shell.fails("veritar extract a.zip --to out --salvage", 1, &[]);
+        let (exit, differences, _) = shell.run("diff -r s out/s");
+        assert_eq!(exit, 0, "seed {seed}: {differences}\n{report}");
+    }
+}
+
 #[test]
 fn the_command_that_a_failure_recommends_gets_the_files() {
     let shell = Shell::new(&format!("install -m 600 {} passphrase", at("passphrase")));
