@@ -52,12 +52,13 @@ impl Monitor {
         let (recorded, log) = (Arc::clone(&requests), machine.root().join("log"));
         std::thread::spawn(move || {
             for socket in listener.incoming().flatten() {
+                // veritar runs its next command as soon as it has the response, so the log must be read before that.
+                let log = std::fs::read_to_string(&log).unwrap_or_default().replace("docker\n", "").replace('\n', " ");
                 let (first, body) = if with_tls {
                     answer(StreamOwned::new(ServerConnection::new(Arc::clone(&config)).unwrap(), socket), status)
                 } else {
                     answer(socket, status)
                 };
-                let log = std::fs::read_to_string(&log).unwrap_or_default().replace("docker\n", "").replace('\n', " ");
                 recorded.lock().unwrap().push((first, body, log));
             }
         });
