@@ -12,8 +12,6 @@ use veritar_core::{Condition, Entry, known_size};
 use super::{ArchiveFile, ListedMemberResult, ListingColumns, ListingExtras, ListingLine, ListingWriter, rfc3339};
 use crate::workflow_commands::listed_name;
 
-const NO_TIMES: &str = ",,";
-
 pub(super) struct CsvWriter {
     pub(super) columns: ListingColumns,
 }
@@ -67,6 +65,21 @@ impl CsvWriter {
         }
         cells
     }
+
+    /// Formats the optional cells for the other times and the name of the archive. Each is preceded by a comma.
+    fn last_cells(&self, extras: &ListingExtras<'_>) -> String {
+        let mut cells = String::new();
+        // Writing to a string cannot fail.
+        if self.columns.has_times {
+            for time in [extras.times.atime, extras.times.ctime] {
+                let _ = write!(cells, ",{}", cell(time.map(rfc3339).unwrap_or_default().as_bytes()));
+            }
+        }
+        if self.columns.has_source {
+            let _ = write!(cells, ",{}", cell(extras.source.unwrap_or_default().as_bytes()));
+        }
+        cells
+    }
 }
 
 impl ListingWriter for CsvWriter {
@@ -80,8 +93,9 @@ impl ListingWriter for CsvWriter {
         let names = if self.columns.has_charset { ",decoded_path,decoded_link,charset,charset_guessed" } else { "" };
         let file = if self.columns.has_file_offsets { ",volume,file_offset,file_offset_precision" } else { "" };
         let condition = if self.columns.has_condition { ",condition" } else { "" };
+        let times = if self.columns.has_times { ",atime,ctime" } else { "" };
         let source = if self.columns.has_source { ",source" } else { "" };
-        write!(out, ",salvage,anomalies{names}{file}{condition},atime,ctime{source}\r\n")
+        write!(out, ",salvage,anomalies{names}{file}{condition}{times}{source}\r\n")
     }
 
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
@@ -109,13 +123,12 @@ impl ListingWriter for CsvWriter {
             entry.offset,
             entry.archive.saturating_add(1)
         );
-        ListingLine { head, last_cells: NO_TIMES.to_owned(), salvaged: entry.salvaged, ..ListingLine::default() }
+        let last_cells = self.last_cells(&ListingExtras::default());
+        ListingLine { head, last_cells, salvaged: entry.salvaged, ..ListingLine::default() }
     }
 
     fn line_with(&mut self, entry: &Entry<'_>, extras: &ListingExtras<'_>) -> ListingLine {
-        let times = [extras.times.atime, extras.times.ctime].map(|time| time.map(rfc3339).unwrap_or_default());
-        let cells = times.iter().map(String::as_str).chain(extras.source);
-        let last_cells = cells.map(|text| format!(",{}", cell(text.as_bytes()))).collect();
+        let last_cells = self.last_cells(extras);
         ListingLine { last_cells, tail: self.extra_cells(extras).into_bytes(), ..self.line(entry) }
     }
 
@@ -132,7 +145,7 @@ impl ListingWriter for CsvWriter {
         write!(out, "{},archive-file,{},,,,,,,,,,,,", cell(file.source.as_bytes()), file.bytes)?;
         self.write_digests(out, &file.digests)?;
         write!(out, ",,{}", self.extra_cells(&ListingExtras::default()))?;
-        self.end_row(out, None, &format!("{NO_TIMES}{}", if self.columns.has_source { "," } else { "" }))
+        self.end_row(out, None, &self.last_cells(&ListingExtras::default()))
     }
 }
 

@@ -20,6 +20,8 @@ pub struct ListingColumns {
     pub has_file_offsets: bool,
     /// Whether there is a column for the condition of salvaged content.
     pub has_condition: bool,
+    /// Whether there are columns for the access time and the change time.
+    pub has_times: bool,
     /// Whether there is a column for the name of the archive.
     pub has_source: bool,
 }

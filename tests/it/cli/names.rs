@@ -57,7 +57,7 @@ fn a_guess_is_marked_and_the_raw_bytes_stay() {
     assert!(names.len() == 4 && names.iter().all(|it| it["guessed"] == true && it["charset"] == "windows-1251"));
     assert_eq!(decoded, raw);
     let table = shell.ok("veritar list --format csv --charset cp1251 old.tar | grep письмо");
-    assert!(table.starts_with(r"./\xef\xe8") && table.ends_with(",./письмо.txt,,windows-1251,false,,\r\n"), "{table}");
+    assert!(table.starts_with(r"./\xef\xe8") && table.ends_with(",./письмо.txt,,windows-1251,false\r\n"), "{table}");
     for (arguments, word) in [
         ("--charset auto - < old.tar", "twice"),
         ("--charset utf-16 old.tar", "latin1"),

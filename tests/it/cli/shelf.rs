@@ -97,6 +97,22 @@ fn one_listing_has_all_archives_and_their_times() {
 }
 
 #[test]
+fn csv_of_one_archive_has_the_other_times_on_request() {
+    let shell = Shell::new("mkdir shelf; echo 1 > a; touch -a -d @1000 a; touch -m -d @2000 a");
+    shell.ok(r#"
+        utc() { date -u -d "@$(stat -c $1 a)" +%FT%TZ; }
+        recorded="$(utc %X),$(utc %Z)"
+        tar --format=gnu -G -cf shelf/a.tar a; tar --format=ustar -cf without.tar a
+        further_cells() { veritar list --format csv "$@" | tr -d '\r' | cut -d, -f18- | xargs; }
+        test "$(further_cells shelf/a.tar)" = ''
+        test "$(further_cells shelf/a.tar --times)" = "atime,ctime $recorded"
+        test "$(further_cells without.tar --times)" = 'atime,ctime ,'
+        test "$(further_cells shelf)" = "atime,ctime,source $recorded,shelf/a.tar"
+    "#);
+    shell.fails("veritar list --times shelf/a.tar", 2, &[]);
+}
+
+#[test]
 fn an_incremental_archive_removes_only_deleted_files() {
     let shell = Shell::new("mkdir b d; for name in kept gone private; do echo $name > d/$name; done; chmod 644 d/*; sleep 0.1
         tar -g state -cf b/d-2020-01-01.tar d; sleep 0.1; rm d/gone; chmod 600 d/private; tar -g state -cf b/d-2020-01-02.tar d");

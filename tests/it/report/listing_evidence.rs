@@ -44,7 +44,7 @@ fn the_digests_of_the_file_follow_the_members() {
     // Those who read listings are not disturbed.
     shell.ok("veritar diff listing t.tar; veritar list --format sha256sum --archive-hash md5 t.tar | (cd t; sha256sum -c --strict)");
     let table = shell.ok("veritar list --format csv --archive-hash md5 --file-offsets --charset latin1 t.tar.gz");
-    assert!(table.lines().all(|row| row.split(',').count() == 27), "{table}");
+    assert!(table.lines().all(|row| row.split(',').count() == 25), "{table}");
     assert_eq!(table.lines().last().unwrap().split(',').nth(15), Some(&*md5));
     // It is evidence also if it is no archive.
     assert_eq!(shell.run("veritar list --archive-hash md5 t/a").1, shell.ok("md5sum --tag t/a"));

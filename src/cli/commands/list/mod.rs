@@ -85,6 +85,12 @@ pub(crate) struct List {
     /// each volume. The algorithms are the same as for --hash.
     #[arg(long, value_name = "NAMES", conflicts_with_all = ["layers", "frames"], hide_short_help = true)]
     pub(crate) archive_hash: Option<String>,
+    /// Add the columns atime and ctime to CSV
+    ///
+    /// A cell is empty if the archive does not record that time. The CSV of a directory or of several archives always
+    /// has these columns. The formats json, jsonl and bodyfile always have the recorded times.
+    #[arg(long, conflicts_with_all = ["layers", "frames"], hide_short_help = true)]
+    pub(crate) times: bool,
     #[command(flatten)]
     pub(crate) names: CharsetArgs,
     /// Also list the offset of each member in the file
@@ -197,6 +203,8 @@ fn columns(args: &List, digests: ListedDigests, count: ArchiveCount) -> ListingC
         has_file_offsets: args.file_offsets,
         has_source: count == ArchiveCount::Several,
         has_condition: args.salvage,
+        // Scripts rely on the number of columns for one archive, so a further column needs an option.
+        has_times: args.times || count == ArchiveCount::Several,
     }
 }
 
@@ -242,8 +250,7 @@ fn list_members(
         lister.selection = selection;
         lister.has_extras = columns.has_charset || columns.has_file_offsets || columns.has_source;
         lister.source = source;
-        lister.shows_times =
-            matches!(args.format, ListFormat::Csv | ListFormat::Json | ListFormat::Jsonl | ListFormat::Bodyfile);
+        lister.shows_times = can_show_times(args.format);
 
         if args.anomalies {
             lister.extraction = Some(ExtractionCheck::new(&options.limits, options.now));
@@ -386,6 +393,11 @@ fn listing_format(format: ListFormat) -> ListingFormat {
     }
 }
 
+/// Whether the format has a place for the access time and the change time.
+fn can_show_times(format: ListFormat) -> bool {
+    matches!(format, ListFormat::Csv | ListFormat::Json | ListFormat::Jsonl | ListFormat::Bodyfile)
+}
+
 /// Rejects digests and other options that the output format does not support.
 fn check_format(args: &List) -> Result<(), CliError> {
     let typed = args.hash.as_deref();
@@ -398,6 +410,7 @@ fn check_format(args: &List) -> Result<(), CliError> {
         format if args.file_offsets && !is_text_or_json && format != ListFormat::Csv => {
             "--file-offsets requires the format text, json, jsonl or csv"
         }
+        format if args.times && !can_show_times(format) => "--times requires the format csv, json, jsonl or bodyfile",
         _ if args.names.is_given() && (args.layers || args.frames) => {
             "--charset cannot be used with --layers or --frames"
         }

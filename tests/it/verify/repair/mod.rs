@@ -180,7 +180,7 @@ fn digests_prove_members_and_a_listing_names_the_missing_ones() {
         list("--listing listing").ends_with(&format!("\nproved\td/SHA256SUMS\nproved\t{blob}\ngap\nmissing\tlast\n"))
     );
     let (_, rows) = folder.run("veritar list --salvage --listing listing --format csv old 2> errors");
-    let conditions: Vec<&str> = rows.lines().filter_map(|row| row.rsplit(',').nth(2)).collect();
+    let conditions: Vec<&str> = rows.lines().filter_map(|row| row.rsplit(',').next()).collect();
     assert_eq!(conditions, ["condition", "proved", "damaged", "proved", "proved"]);
 }
 
