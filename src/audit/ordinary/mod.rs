@@ -38,12 +38,13 @@ pub(crate) use backup::{Backup, Condition};
 pub(crate) use contents::SeriesContents;
 
 /// The warnings that even a quiet audit prints.
-const ALARMING_WARNINGS: [&Code; 6] = [
+const ALARMING_WARNINGS: [&Code; 7] = [
     &code::AUDIT_OLDER_DAMAGED,
     &code::AUDIT_CHAIN_GAP,
     &code::AUDIT_INCOMPRESSIBLE,
     &code::AUDIT_MISSED,
     &code::AUDIT_TIME_UNKNOWN,
+    &code::AUDIT_TWO_MACHINES,
     &code::AUDIT_UNGROUPED,
 ];
 

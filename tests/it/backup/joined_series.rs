@@ -75,6 +75,7 @@ fn a_forgotten_timer_is_reported_until_the_user_has_dealt_with_it() {
 
     assert!(run("full old 2>&1").contains("another machine (new)"));
     assert_eq!(warnings(), "audit/two-machines\n");
+    assert!(run("veritar audit b --quiet").contains("audit/two-machines"));
     run("back_up new; back_up old; back_up new; veritar series b --accept command/new/app");
     assert_eq!(warnings(), "");
 }
