@@ -3,11 +3,10 @@
 //! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
 //! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
-use veritar_core::Finding;
-use veritar_core::code::{self, Severity};
 use veritar_history::Census;
 use veritar_history::document::{ArchiveRecord, Unverified};
 
+use crate::alarms::is_alarming_in_cluster;
 use crate::cluster::BackupSet;
 use crate::cluster::Cluster;
 use crate::cluster::check_cluster;
@@ -58,10 +57,7 @@ impl Audit {
 
     /// Whether there is a warning that someone should see even if the audit is ready.
     pub fn needs_attention(&self) -> bool {
-        let is_alarming = |finding: &Finding| {
-            (finding.code == &code::AUDIT_MISSED || finding.code.area() == "loss") && finding.severity > Severity::Info
-        };
-        self.series.needs_attention() || self.sets.iter().flat_map(|set| &set.findings).any(is_alarming)
+        self.series.needs_attention() || self.sets.iter().flat_map(|set| &set.findings).any(is_alarming_in_cluster)
     }
 
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer

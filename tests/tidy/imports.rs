@@ -41,6 +41,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "part",
             "options",
             "readiness",
+            "alarms",
             "record",
             "losses",
             "registry_origin",

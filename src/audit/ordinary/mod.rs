@@ -21,11 +21,12 @@ pub use renamed::include_replaced_archives;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::code::{self, Code, Severity};
+use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{Loss, strays, suggests_data_loss};
+use veritar_history::{Loss, strays};
 
+use crate::alarms::is_alarming_in_series;
 use crate::losses::Censuses;
 use crate::options::{AuditOptions, SeriesOptions, SkippedFile};
 use crate::readiness::Readiness;
@@ -36,17 +37,6 @@ use grouping::Group;
 
 pub(crate) use backup::{Backup, Condition};
 pub(crate) use contents::SeriesContents;
-
-/// The warnings that even a quiet audit prints.
-const ALARMING_WARNINGS: [&Code; 7] = [
-    &code::AUDIT_OLDER_DAMAGED,
-    &code::AUDIT_CHAIN_GAP,
-    &code::AUDIT_INCOMPRESSIBLE,
-    &code::AUDIT_MISSED,
-    &code::AUDIT_TIME_UNKNOWN,
-    &code::AUDIT_TWO_MACHINES,
-    &code::AUDIT_UNGROUPED,
-];
 
 /// The part of an audit that is about series.
 #[derive(Debug, Default)]
@@ -92,13 +82,7 @@ impl SeriesAudit {
 
     /// Whether a counted series has a warning that someone should see even if the audit is ready.
     pub(crate) fn needs_attention(&self) -> bool {
-        let mut findings = self.counted().iter().flat_map(|series| &series.findings);
-        findings.any(|finding| {
-            let is_alarming = ALARMING_WARNINGS.contains(&finding.code)
-                || suggests_data_loss(finding.code)
-                || finding.code.area() == "loss";
-            is_alarming && finding.severity > Severity::Info
-        })
+        self.counted().iter().flat_map(|series| &series.findings).any(is_alarming_in_series)
     }
 
     pub(crate) fn left_out(&self) -> impl Iterator<Item = &str> {

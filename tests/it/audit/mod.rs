@@ -4,6 +4,7 @@ mod histories;
 mod images;
 mod ordinary;
 mod packed;
+mod quiet;
 mod readiness;
 mod rehearsals;
 pub mod restore;

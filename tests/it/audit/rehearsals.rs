@@ -58,6 +58,10 @@ fn the_last_rehearsal_of_each_part_counts() {
         assert_eq!(status, Some(code), "{runs:?}: {said}{error}");
         assert!(said.contains(expected), "{runs:?}: {said}");
         assert!(expected != passed || !said.contains("rehears") || said.contains("rehearsals: Swarm"), "{said}");
+
+        let (_, quiet_report, _) = audit(&runs, &[options, &["--quiet"]].concat());
+        let has_failed_or_stopped = ["audit/rehearsal-failed", "audit/rehearsal-old"].contains(&expected);
+        assert_eq!(!quiet_report.is_empty(), has_failed_or_stopped, "{runs:?}: {quiet_report}");
     }
     let (_, report, _) = audit(&[run("2026-11-20", "pass", &new)], &["--format", "json"]);
     let report: Value = serde_json::from_str(&report).unwrap();
