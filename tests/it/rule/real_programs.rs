@@ -39,6 +39,8 @@ const IMPORT: &str = r#"
     printf 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n' > config.toml
     containerd --config config.toml --root $state/root --state $state/state --address $state/socket > log 2>&1 &
     trap 'kill $!; wait; rm -rf $state' EXIT
+    # ctr waits for the socket to appear, but gives up if containerd does not listen on it yet.
+    for attempt in $(seq 60); do ctr --address $state/socket version > /dev/null 2>&1 && break; sleep 0.5; done
     ctr --connect-timeout 60s --address $state/socket images import --base-name test --snapshotter native image.tar"#;
 
 #[test]
