@@ -24,6 +24,17 @@ struct Data {
     is_at_end: bool,
 }
 
+impl Data {
+    fn sums(&self) -> Sums {
+        Sums { crc: self.decoded.crc, compressed_bytes: self.compressed_bytes, bytes: self.decoded.bytes }
+    }
+
+    /// Whether `sums` prove the content. For empty content they do not, because zeroed sums would match too.
+    fn is_confirmed_by(&self, sums: Sums) -> bool {
+        self.decoded.fault.is_none() && self.decoded.bytes > 0 && self.sums() == sums
+    }
+}
+
 /// Where the data of a member has ended.
 #[derive(Clone, Copy)]
 pub(super) enum DataEnd {
@@ -60,6 +71,11 @@ impl ZipWalk<'_> {
             _ => None,
         };
         let stated = header.sums.or(descriptor.map(|descriptor| descriptor.sums));
+        // Nor must a damaged descriptor spoil a member that the directory confirms.
+        let is_only_descriptor_damaged = self.options.salvage
+            && central.is_some_and(|central| stated != Some(central.sums) && data.is_confirmed_by(central.sums));
+        let stated = if is_only_descriptor_damaged { Some(data.sums()) } else { stated };
+        let data_end = self.layer.position();
         let is_unsupported = matches!(data.decoded.fault, Some(ZipFault::Unsupported(_)));
         delivery
             .begin(if is_unsupported { stated.map(|sums| sums.bytes) } else { Some(data.decoded.bytes) }, self.sink);
@@ -84,6 +100,10 @@ impl ZipWalk<'_> {
         self.is_complete &= is_intact;
         if self.sink.end(is_intact).is_break() {
             return Err(Halt::Stopped);
+        }
+        if is_only_descriptor_damaged {
+            self.is_complete = false;
+            self.report(&code::ZIP_DAMAGED, data_end, "the data descriptor of an intact member is damaged".to_owned());
         }
 
         let (Some(sums), true) = (stated, data.is_at_end) else { return Err(Halt::Lost) };
@@ -177,7 +197,7 @@ fn content_problem(data: &Data, stated: Option<Sums>, announced: Option<Sums>) -
         }
     };
 
-    let actual = Sums { crc: data.decoded.crc, compressed_bytes: data.compressed_bytes, bytes: data.decoded.bytes };
+    let actual = data.sums();
     let expected = [Some(stated), announced].into_iter().flatten().find(|expected| *expected != actual)?;
     let message = if expected.bytes != actual.bytes {
         format!("the content has {} bytes, expected {}", actual.bytes, expected.bytes)

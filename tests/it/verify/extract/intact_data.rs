@@ -143,6 +143,44 @@ fn a_damaged_zip_member_does_not_hide_later_ones() {
 }
 
 #[test]
+fn the_zip_directory_confirms_a_member_whose_descriptor_is_damaged() {
+    const DESCRIPTOR_BYTES: usize = 16;
+    if !["bsdtar", "python3"].iter().all(|name| program("extract::intact_data", name)) {
+        return;
+    }
+    // Without compression, deflate stores the text as it is, so a changed byte still decodes.
+    let shell = Shell::new(
+        "mkdir s; for n in 0 1 2; do seq $n 900 > s/$n; done; bsdtar -acf good.zip s/*
+        python3 -c 'import sys, zipfile
+with zipfile.ZipFile(sys.stdout.buffer, \"w\", zipfile.ZIP_DEFLATED, compresslevel=0) as archive:
+    for n in range(3): archive.write(f\"s/{n}\")' | cat > literal.zip",
+    );
+    let salvage = |zip: &[u8]| {
+        shell.write("a.zip", zip);
+        shell.fails("veritar verify a.zip --rules none", 1, &[]);
+        shell.fails("rm -rf out; veritar extract a.zip --to out --salvage", 1, &[])
+    };
+    for name in ["good.zip", "literal.zip"] {
+        let good = shell.read(name);
+        let descriptors: Vec<usize> =
+            (0..good.len()).filter(|start| good[*start..].starts_with(b"PK\x07\x08")).collect();
+        assert_eq!(descriptors.len(), 3);
+        for (member, start) in descriptors.into_iter().enumerate() {
+            for intact_bytes in (0..=12).step_by(by_tier(12, 1)) {
+                let mut zip = good.clone();
+                zip[start + intact_bytes..start + DESCRIPTOR_BYTES].fill(0);
+                let report = salvage(&zip);
+                assert_eq!(shell.run("diff -r s out/s").0, 0, "{name}, {member}, {intact_bytes}: {report}");
+
+                zip[start - 20] ^= 1;
+                let report = salvage(&zip);
+                assert_eq!(shell.run(&format!("test -e out/s/{member}")).0, 1, "{name}, {member}: {report}");
+            }
+        }
+    }
+}
+
+#[test]
 fn the_command_that_a_failure_recommends_gets_the_files() {
     let shell = Shell::new(&format!("install -m 600 {} passphrase", at("passphrase")));
     let archives = shell.ok(&format!("find {} -maxdepth 1 -type f ! -name '*.expect' | sort", at("bad")));
