@@ -1,7 +1,7 @@
 //! Decides which warnings even a quiet audit prints.
 
-use veritar_core::Finding;
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Area, Finding};
 use veritar_history::suggests_data_loss;
 
 /// The warnings that a backup or a rehearsal has gone wrong, or has stopped.
@@ -30,6 +30,6 @@ pub(crate) fn is_alarming_in_cluster(finding: &Finding) -> bool {
 
 fn is_alarming(finding: &Finding, further_code: &Code) -> bool {
     let code = finding.code;
-    let is_about_loss = suggests_data_loss(code) || code.area() == "loss";
+    let is_about_loss = suggests_data_loss(code) || Area::of(code) == Area::Loss;
     finding.severity > Severity::Info && (is_about_loss || ALARMING_WARNINGS.contains(&code) || code == further_code)
 }

@@ -168,7 +168,7 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
 #[must_use]
 pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
     record.facts.iter_mut().for_each(|facts| facts.census = None);
-    let facts = Some(record.facts().into_owned());
+    let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });
     let mut findings = essential_findings(record.findings);
     findings.shrink_to_fit();
     let without_texts = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };

@@ -5,6 +5,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::area::Area;
+
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
@@ -70,23 +72,6 @@ pub struct Code {
     pub fix: &'static str,
 }
 
-/// Areas whose errors mean that data is damaged or was not checked.
-const FIXED_AREAS: &[&str] = &[
-    "age",
-    "compressed",
-    "cpio",
-    "gzip",
-    "limit",
-    "mangled",
-    "openpgp",
-    "rules",
-    "source",
-    "tar",
-    "volume",
-    "wrapper",
-    "zip",
-];
-
 impl Code {
     /// The part of the identifier before the slash.
     #[must_use]
@@ -98,7 +83,7 @@ impl Code {
     /// whose own layers are damaged or unchecked never passes. The findings of rules and probes can be lowered.
     #[must_use]
     pub fn is_fixed(&self) -> bool {
-        FIXED_AREAS.contains(&self.area())
+        Area::of(self).is_fixed()
     }
 }
 
@@ -122,6 +107,7 @@ macro_rules! codes {
                 why: $why,
                 fix: $fix,
             };
+            const _: () = assert!(!matches!(Area::of_id($id), Area::Unknown), concat!("add an `Area` for ", $id));
         )+
 
         /// All codes, in the order of the catalogue.

@@ -5,7 +5,9 @@
 //! This crate performs no input or output, and depends on no other part of veritar.
 //!
 //! - A [`Finding`] is one observation about an archive, such as a wrong checksum. It has a [`Location`] and a
-//!   [`Code`](code::Code). The module [`code`] lists every code with its severity, its reason and its remedy.
+//!   [`Code`](code::Code). The module [`code`] lists every code with its severity, its reason and its remedy. The
+//!   [`Area`] of a code says how its findings are treated.
+//! - [`Container`], [`LayerFormat`] and [`Protection`] say how an archive is packed, compressed and encrypted.
 //! - An [`Entry`] describes a member of an archive, independent of the archive's format.
 //! - [`Limits`] bounds every length, count, depth and ratio that an archive can demand.
 //! - A [`Secret`] holds a passphrase or key and zeroes it when it is dropped. A [`SecretProvider`] supplies secrets on
@@ -30,12 +32,14 @@
 //! assert!(!finding.message.contains('\n'));
 //! ```
 
+mod area;
 mod budget;
 mod checksum;
 pub mod code;
 mod condition;
 mod entry;
 mod finding;
+mod formats;
 mod tables;
 mod hash_index;
 mod header_fields;
@@ -47,11 +51,13 @@ mod path;
 mod secret;
 mod text;
 
+pub use area::Area;
 pub use budget::{Budget, DecoderMeter};
 pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use condition::Condition;
 pub use entry::{Attribute, Entry, EntryKind, OtherTimes, Timestamp, UNKNOWN_SIZE, known_size, normalized};
 pub use finding::{CappedFindings, Finding, MAX_FAULTS_PER_CODE, sort_by_location};
+pub use formats::{Container, LayerFormat, Protection};
 pub use hash_index::{HashIndex, KeyHash};
 pub use header_fields::{HeaderFields, Region, ToHeaderFields};
 pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_usize};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use veritar_core::{Depth, Finding};
+use veritar_core::{Container, Depth, Finding, LayerFormat, Protection};
 
 /// The format of a layer, or of the archive itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -32,6 +32,38 @@ impl Format {
     #[doc(hidden)]
     pub fn is_compression(self) -> bool {
         matches!(self, Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress)
+    }
+
+    /// Returns the format as that of a layer, or `None` if it can only hold members.
+    #[doc(hidden)]
+    pub fn as_layer(self) -> Option<LayerFormat> {
+        match self {
+            Self::OpenPgp => Some(LayerFormat::OpenPgp),
+            Self::Age => Some(LayerFormat::Age),
+            Self::Gzip => Some(LayerFormat::Gzip),
+            Self::Zstd => Some(LayerFormat::Zstd),
+            Self::Xz => Some(LayerFormat::Xz),
+            Self::Bzip2 => Some(LayerFormat::Bzip2),
+            Self::Lzip => Some(LayerFormat::Lzip),
+            Self::Lz4 => Some(LayerFormat::Lz4),
+            Self::Compress => Some(LayerFormat::Compress),
+            Self::Zip => Some(LayerFormat::Zip),
+            Self::Tar | Self::Cpio | Self::File | Self::Folder => None,
+        }
+    }
+
+    /// Returns the format as that of a container, or `None` if it cannot hold members.
+    #[doc(hidden)]
+    pub fn as_container(self) -> Option<Container> {
+        match self {
+            Self::Tar => Some(Container::Tar),
+            Self::Cpio => Some(Container::Cpio),
+            Self::Zip => Some(Container::Zip),
+            Self::File => Some(Container::File),
+            Self::Folder => Some(Container::Directory),
+            Self::OpenPgp | Self::Age => None,
+            Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress => None,
+        }
     }
 
     /// The name used in every output.
@@ -127,6 +159,15 @@ impl LayerReport {
             details: Vec::new(),
             findings: Vec::new(),
         }
+    }
+
+    /// Returns the kind of secret that opens the layer.
+    #[doc(hidden)]
+    pub fn protection(&self) -> Protection {
+        if !self.encrypted {
+            return Protection::None;
+        }
+        Protection::of_encrypted(|name| self.details.iter().any(|(known, _)| *known == name))
     }
 
     /// The sizes of the layer's input and output, or `None` if it could not be opened or failed its authentication.

@@ -42,7 +42,7 @@ mod text_or_bytes;
 pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{Baseline, ItemChoices, Loss, Sighting};
 pub use census::{Census, CensusTaker, DatabaseSize, Item, ItemKind};
-pub use facts::{ChainLink, Facts, Listing, ListingReader, LossSigns, suggests_data_loss};
+pub use facts::{ChainLink, Facts, Listing, ListingReader, LossSigns, Packaging, PackagingLayer, suggests_data_loss};
 pub use fields::Level;
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};

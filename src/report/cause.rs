@@ -3,18 +3,9 @@
 //! A truncated `backup.tar.gz` has a truncated gzip stream. As a result, the tar inside is truncated too, and no rule
 //! set recognises it. A person only needs to read the first of these three errors.
 
-use veritar_core::Finding;
 use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Area, Finding};
 use veritar_verify::{Integrity, Outcome};
-
-/// The area of the findings that say how a file was damaged in transfer, such as by converting its line ends.
-const MANGLED_AREA: &str = "mangled";
-
-/// The area of the findings about the archive file as a whole, such as a comparison with its recorded digest.
-const SOURCE_AREA: &str = "source";
-
-/// The areas of the findings about damage to a layer or a container.
-const DAMAGE_AREAS: [&str; 9] = ["age", "compressed", "cpio", "gzip", MANGLED_AREA, "openpgp", "tar", "volume", "zip"];
 
 /// Returns the damage that best explains why the archive fails, or `None` if its layers and container are intact.
 pub(crate) fn first_damage(outcome: &Outcome) -> Option<&Finding> {
@@ -25,7 +16,8 @@ pub(crate) fn first_damage(outcome: &Outcome) -> Option<&Finding> {
 
 /// Whether `error` is no more than a symptom of `cause`, which is the result of [`first_damage`].
 pub(crate) fn follows_from(error: &Finding, cause: &Finding, outcome: &Outcome) -> bool {
-    if std::ptr::eq(error, cause) || error.code.area() == SOURCE_AREA {
+    // A finding about the file as a whole, such as a comparison with its recorded digest, is evidence of its own.
+    if std::ptr::eq(error, cause) || Area::of(error.code) == Area::Source {
         return false;
     }
     let layer = outcome.layers.get(usize::from(cause.location.depth.0));
@@ -38,10 +30,10 @@ pub(crate) fn follows_from(error: &Finding, cause: &Finding, outcome: &Outcome) 
 
 fn is_damage(finding: &Finding) -> bool {
     let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
-    is_failure && DAMAGE_AREAS.contains(&finding.code.area())
+    is_failure && Area::of(finding.code).is_about_layer_or_container()
 }
 
 /// Whether the finding says that the archive itself was mangled, and not just one of its members.
 fn is_mangled_archive(finding: &Finding) -> bool {
-    finding.code.area() == MANGLED_AREA && finding.location.entry.is_none()
+    Area::of(finding.code) == Area::Mangled && finding.location.entry.is_none()
 }

@@ -10,7 +10,9 @@ use std::io;
 
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64};
+use veritar_core::{
+    Area, Container, Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64,
+};
 use veritar_history::document::Overall;
 use veritar_history::suggests_data_loss;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
@@ -377,8 +379,8 @@ fn fact_label(name: &str) -> String {
 
 /// Whether a changed file would go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
 /// compare it with, and no rules for its content. A checksum list that has revealed a changed file also counts.
-pub(crate) fn has_no_checksums(outcome: &Outcome) -> bool {
-    let is_tar = outcome.layers.last().is_some_and(|layer| layer.format == "tar");
+pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
+    let is_tar = outcome.packaging().container == Some(Container::Tar);
     let has_content_rules = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
     let has_found_change = outcome
         .findings
@@ -388,7 +390,7 @@ pub(crate) fn has_no_checksums(outcome: &Outcome) -> bool {
         && !has_content_rules
         && !has_found_change
         && outcome.compared.is_empty()
-        && outcome.layers.iter().all(|layer| layer.integrity.is_none())
+        && outcome.packaging().layers.is_empty()
 }
 
 /// Writes which members hold private keys or tokens, because anyone who can read the archive obtains them.
@@ -461,17 +463,17 @@ fn write_findings(
 }
 
 /// The member and the offset of a finding.
-pub(crate) fn location(finding: &Finding, outcome: &Outcome) -> String {
+pub(crate) fn location(finding: &Finding, outcome: &Verification) -> String {
+    let is_directory = outcome.packaging().is_directory();
     let mut location = Vec::new();
     if let Some(entry) = &finding.location.entry {
-        let is_directory = outcome.layers.last().is_some_and(|layer| layer.format == "folder");
         location.push(format!("{} {}", if is_directory { "file" } else { "member" }, escaped_short(entry)));
     } else if let Some(root) = finding.root.as_ref().filter(|root| !root.is_empty()) {
         location.push(format!("directory {}", escaped_short(root)));
     }
     if let Some(offset) = finding.location.offset {
         let stream = match outcome.layers.get(usize::from(finding.location.depth.0)) {
-            Some(layer) if layer.format == "folder" => "of the directory's content".to_owned(),
+            Some(_) if is_directory => "of the directory's content".to_owned(),
             Some(layer) => format!("of the {} data", layer.format),
             None => "of the content".to_owned(),
         };
@@ -552,10 +554,10 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Verification, verbose: boo
 /// # Errors
 /// The output could not be written.
 pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
-    let effect = match (code.area(), code.on_error) {
-        ("audit", OnError::Fail) => "the cluster is not ready (exit code 1)",
-        ("audit", OnError::Inconclusive) => "the audit is undecided (exit code 3)",
-        ("rehearse", OnError::Fail) => "the rehearsal fails (exit code 1)",
+    let effect = match (Area::of(code), code.on_error) {
+        (Area::Audit, OnError::Fail) => "the cluster is not ready (exit code 1)",
+        (Area::Audit, OnError::Inconclusive) => "the audit is undecided (exit code 3)",
+        (Area::Rehearse, OnError::Fail) => "the rehearsal fails (exit code 1)",
         (_, OnError::Fail) => "the archive fails (exit code 1)",
         (_, OnError::Inconclusive) => "the verdict is inconclusive (exit code 3)",
     };

@@ -8,7 +8,7 @@
 use std::io;
 
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Finding, Limits, to_u64};
+use veritar_core::{Area, Finding, Limits, to_u64};
 use veritar_io::ArchivePath;
 use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
@@ -187,9 +187,9 @@ fn shows_partial_comparison(finding: &Finding) -> bool {
     finding.code == &code::CHECKSUM_LIST || (is_inconclusive && is_about_members(finding))
 }
 
-/// Whether a finding can come from the comparison of the members. The *area* is the part of its code before the slash.
+/// Whether a finding can come from the comparison of the members.
 fn is_about_members(finding: &Finding) -> bool {
-    ["checksum", "postgres", "limit"].contains(&finding.code.area())
+    Area::of(finding.code).is_about_listed_members()
 }
 
 #[cfg(test)]

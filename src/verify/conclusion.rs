@@ -18,6 +18,7 @@ use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
+use crate::facts::packaging;
 use crate::grading::Grading;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
@@ -71,7 +72,8 @@ impl ReadArchive {
 
         // Finish the rules. Only now is it known which rule sets apply.
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
-        let structure = verified.facts.take_structure(facts.is_complete && verified.evaluator.is_some());
+        let packaging = packaging(&self.read_outcome.layers, format);
+        let structure = verified.facts.take_structure(packaging, facts.is_complete && verified.evaluator.is_some());
         if structure.link == ChainLink::Incremental
             && let Some(evaluator) = &mut verified.evaluator
         {

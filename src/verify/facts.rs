@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{Finding, code, normalized, to_u64};
-use veritar_envelope::Format;
-use veritar_history::{ChainLink, Facts, ListingReader, LossSigns};
+use veritar_core::{Finding, LayerFormat, code, normalized, to_u64};
+use veritar_envelope::{Format, LayerReport};
+use veritar_history::{ChainLink, Facts, ListingReader, LossSigns, Packaging, PackagingLayer};
 use veritar_rule::Evaluation;
 
 use crate::census::MemberCensus;
@@ -13,6 +13,15 @@ use crate::verification::VerifyOptions;
 
 /// The absent files are counted for at most this many inner archives.
 const MAX_INNER_ARCHIVES: usize = 1000;
+
+/// Describes an archive with these `layers` around `innermost`, the format that holds the members.
+pub(crate) fn packaging(layers: &[LayerReport], innermost: Option<Format>) -> Packaging {
+    let typed = |layer: &LayerReport| PackagingLayer {
+        format: layer.format.as_layer().unwrap_or(LayerFormat::Unknown),
+        protection: layer.protection(),
+    };
+    Packaging { layers: layers.iter().map(typed).collect(), container: innermost.and_then(Format::as_container) }
+}
 
 #[derive(Default)]
 pub(crate) struct FactCollector {
@@ -60,14 +69,16 @@ impl FactCollector {
     }
 
     /// Returns the facts that do not depend on the rules.
-    pub(crate) fn take_structure(&mut self, is_complete: bool) -> Facts {
+    pub(crate) fn take_structure(&mut self, packaging: Packaging, is_complete: bool) -> Facts {
         let listing = self.listing.take().map(|reader| Box::new(reader.finish()));
         let omits_files = listing.as_ref().is_some_and(|listing| listing.unchanged > 0);
         let (mut census, volatile_bytes) = std::mem::take(&mut self.census).finish().filter(|_| is_complete).unzip();
-        census.iter_mut().for_each(|census| census.is_confidential = self.has_encrypted_content);
+        let has_encrypted_names = self.has_encrypted_content || packaging.is_encrypted();
+        census.iter_mut().for_each(|census| census.is_confidential = has_encrypted_names);
         Facts {
             census: census.map(Box::new),
             volatile_bytes,
+            packaging: Some(packaging),
             link: if omits_files { ChainLink::Incremental } else { ChainLink::Full },
             listing,
             ..Facts::default()

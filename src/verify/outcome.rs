@@ -1,11 +1,12 @@
 //! Defines the outcome of a verification: the verdict, the findings, and a summary of the archive.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use veritar_archive::tar::ByteCounts;
 use veritar_core::{Entry, EntryKind, Finding, hex, known_size};
 use veritar_envelope::{Format, Integrity, LayerReport};
-use veritar_history::document::{Overall, RegistryBlobs};
+use veritar_history::document::{self, Overall, RegistryBlobs};
 use veritar_rule::{AppliedRuleSet, Coverage};
 
 use crate::compare::Comparison;
@@ -123,6 +124,18 @@ pub struct Layer {
     pub integrity: Option<Integrity>,
     /// The parameters of the layer, as pairs of name and value.
     pub details: Vec<(&'static str, String)>,
+}
+
+impl Layer {
+    /// Returns the layer as a JSON record has it.
+    #[doc(hidden)]
+    pub fn to_record(&self) -> document::Layer {
+        document::Layer {
+            format: Cow::Borrowed(self.format),
+            integrity: self.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
+            details: self.details.iter().map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
+        }
+    }
 }
 
 /// Lists the compression and encryption layers, followed by `innermost`, the format that holds the members.

@@ -7,7 +7,7 @@ use std::io::Cursor;
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Finding, KnownSecrets, Location, shell_quoted, to_usize};
+use veritar_core::{Area, Finding, KnownSecrets, Location, shell_quoted, to_usize};
 use veritar_envelope::Integrity;
 use veritar_io::{ArchivePath, ReadAt};
 
@@ -21,10 +21,6 @@ use crate::verification::VerifyOptions;
 /// Up to this size, the repair is tried in memory to find out whether the PAR2 files are stale. For a larger archive,
 /// the message just warns that they may be.
 const MAX_TRIAL_BYTES: u64 = 32 << 20;
-
-/// An *area* is the part of a finding code before the slash. The findings in these areas are about the data that was
-/// backed up, so they also occur in undamaged archives.
-const CONTENT_AREAS: [&str; 4] = ["certificate", "entry", "rule", "rules"];
 
 /// Adds a finding that says whether a repair is possible, if `archive` may be damaged and has PAR2 files. The PAR2
 /// files of an intact archive are not read.
@@ -57,7 +53,7 @@ pub(crate) fn add_finding(
 fn is_damage(finding: &Finding) -> bool {
     let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
     // An unrecognised format counts as damage, because the first bytes of the archive may be lost.
-    (is_failure && !CONTENT_AREAS.contains(&finding.code.area())) || finding.code == &code::SOURCE_UNRECOGNISED
+    (is_failure && !Area::of(finding.code).is_about_original_data()) || finding.code == &code::SOURCE_UNRECOGNISED
 }
 
 /// Whether the archive file has recorded digests and matches all of them. The file has then not changed since it was

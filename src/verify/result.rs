@@ -4,11 +4,11 @@
 
 use std::ops::{Deref, DerefMut};
 
-use veritar_history::Facts;
 use veritar_history::document::Database;
+use veritar_history::{Facts, Packaging};
 
 use crate::content::ContentCounts;
-use crate::outcome::Outcome;
+use crate::outcome::{Layer, Outcome};
 
 /// The keys under which the library returns [`Contents`] in the details of the innermost layer.
 const CHECKED: &str = "members checked";
@@ -58,11 +58,19 @@ impl DerefMut for Verification {
 
 impl From<Outcome> for Verification {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, contents: Contents::default(), facts: Facts::default() }
+        let described: Vec<_> = outcome.layers.iter().map(Layer::to_record).collect();
+        let facts = Facts { packaging: Some(Packaging::from_described(&described)), ..Facts::default() };
+        Self { outcome, contents: Contents::default(), facts }
     }
 }
 
 impl Verification {
+    /// Returns how the archive is packed, compressed and encrypted.
+    pub fn packaging(&self) -> &Packaging {
+        static UNREAD: Packaging = Packaging { layers: Vec::new(), container: None };
+        self.facts.packaging.as_ref().unwrap_or(&UNREAD)
+    }
+
     /// Returns the outcome as the library presents it.
     pub fn into_outcome(mut self) -> Outcome {
         self.contents.describe_in(&mut self.outcome);

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, escaped_short, human_duration};
+use veritar_core::{Area, Finding, Location, escaped_short, human_duration};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_history::{BackupTime, CLOCK_TOLERANCE, Schedule, TimeSource};
 
@@ -72,7 +72,7 @@ pub(crate) fn check_cluster(
     // The user's overrides apply only to the audit's own findings. Those that were copied from an archive keep the
     // severity that its verification gave them.
     let override_severity = |finding: Finding| {
-        if ["audit", "loss"].contains(&finding.code.area()) { options.severities.apply(finding) } else { finding }
+        if Area::of(finding.code).is_about_several_backups() { options.severities.apply(finding) } else { finding }
     };
     let findings: Vec<Finding> = checks.findings.into_iter().map(override_severity).collect();
     let verdict = Readiness::of(&findings, options.fail_on_warning);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{base_name_str, escaped_short, parent_path_str};
+use veritar_core::{Area, base_name_str, escaped_short, parent_path_str};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, is_representative};
 use veritar_history::{BackupTime, ChainLink, Facts, Level, SeriesPosition, TimeSource, date_in, suggests_data_loss};
 
@@ -128,7 +128,7 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
         .iter()
         .filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding));
     let member = |finding: &Finding| {
-        let path = finding.entry.clone().filter(|_| !finding.code.starts_with("entry/"))?;
+        let path = finding.entry.clone().filter(|_| Area::of_id(&finding.code) != Area::Entry)?;
         Some(escaped_short(&path.into_bytes().ok()?))
     };
     let mut members: Vec<String> = errors.map(member).collect::<Option<_>>()?;

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_history::document::{ArchiveRecord, Layer, is_much_smaller, usual_size};
+use veritar_core::LayerFormat;
+use veritar_history::document::{ArchiveRecord, is_much_smaller, usual_size};
 
 use super::backup::Backup;
 
@@ -95,7 +96,7 @@ pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[Arch
         // A small incremental backup is no fair sample. Ransomware changes most files, which makes the next one large.
         let is_representative = content_bytes >= MIN_BYTES_FOR_RATIO && !is_much_smaller(content_bytes, full_bytes);
         if is_representative
-            && compressions(record).eq(compressions(newest))
+            && compressions(record) == compressions(newest)
             && let Some(value) = content_bytes.saturating_mul(PERCENT).checked_div(backup.bytes)
         {
             samples.push(Sample { position, value, time: backup.start() });
@@ -105,14 +106,15 @@ pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[Arch
 }
 
 /// Returns the compression formats of an archive, including the one inside OpenPGP.
-fn compressions(record: &ArchiveRecord) -> impl Iterator<Item = &str> {
-    // The innermost layer, such as tar, has no integrity status.
-    let wrappers = record.layers.iter().filter(|layer| layer.integrity.is_some());
-    wrappers.filter_map(|layer: &Layer| match &*layer.format {
-        "age" => None,
-        "openpgp" => layer.details.get("compression").map(String::as_str),
-        format => Some(format),
-    })
+fn compressions(record: &ArchiveRecord) -> Vec<&str> {
+    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, Unknown, Xz, Zip, Zstd};
+    let packaging = record.packaging();
+    let names = packaging.layers.iter().zip(&record.layers).filter_map(|(typed, layer)| match typed.format {
+        Age => None,
+        OpenPgp => layer.details.get("compression").map(String::as_str),
+        Gzip | Zstd | Xz | Bzip2 | Lzip | Lz4 | Compress | Zip | Unknown => Some(&*layer.format),
+    });
+    names.collect()
 }
 
 fn has_collapsed(ratio: u64, usual: u64) -> bool {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
+use veritar_core::{Area, counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
@@ -128,7 +128,7 @@ fn write_findings<'a>(
             write_message(out, finding)?;
             // The audit's own warnings are rare and need action. Those of an archive tend to recur every night.
             let is_important = severity == Severity::Error
-                || (severity == Severity::Warning && ["audit", "loss"].contains(&finding.code.area()));
+                || (severity == Severity::Warning && Area::of(finding.code).is_about_several_backups());
             if (is_important || !is_brief) && explained.insert((finding.why(), finding.fix())) {
                 explain_finding(out, finding, "")?;
             }

@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 
 use veritar_core::{SecretProvider, code, escaped_path};
 use veritar_history::document::{Receipt, VerifiedBytes, named_series};
-use veritar_verify::{Layer, ParityLayout, Verdict, Verification};
+use veritar_verify::{ParityLayout, Verdict, Verification};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
@@ -288,7 +288,7 @@ fn run(
             result.receipt.set_content_bytes(totals.payload_bytes);
         }
         if let Some(outcome) = &result.outcome {
-            let is_secret = is_encrypted(outcome) || !result.receipt.is_unencrypted();
+            let is_secret = outcome.packaging().is_encrypted() || !result.receipt.is_unencrypted();
             let baseline = succession::baseline(series, directory, options, context);
             result.receipt.compare(baseline, outcome.facts.census.as_deref(), is_secret, &options.items);
         }
@@ -450,7 +450,7 @@ fn check_verdict_and_encryption(format: ProductFormat, result: &mut BackupResult
     let Some(outcome) = result.outcome.as_ref().filter(|outcome| outcome.verdict == Verdict::Pass) else {
         return false;
     };
-    if format == ProductFormat::OpenPgp && !is_encrypted(outcome) {
+    if format == ProductFormat::OpenPgp && !outcome.packaging().is_encrypted() {
         result.errors.push(BackupError::Refused(
             "the product did not encrypt the archive as requested, so the archive was deleted; check why \
              the product did not get the passphrase, or let veritar encrypt the archive"
@@ -461,18 +461,11 @@ fn check_verdict_and_encryption(format: ProductFormat, result: &mut BackupResult
     true
 }
 
-/// Returns whether the archive is an encrypted OpenPGP message, as opposed to one that is only signed.
-fn is_encrypted(outcome: &Verification) -> bool {
-    let has_cipher = |layer: &Layer| layer.details.iter().any(|(name, _)| *name == "cipher");
-    outcome.layers.iter().any(|layer| layer.format == "openpgp" && has_cipher(layer))
-}
-
-/// Returns whether the archive is certainly not encrypted. That is the case if it is not an OpenPGP message at all, or
-/// if it is a message that passed verification and has no cipher. In a message that did not pass, damage may have
-/// hidden the cipher.
+/// Returns whether the archive is certainly not encrypted. That is the case if none of its formats can encrypt, or if
+/// it passed verification without a cipher. In a message that did not pass, damage may have hidden the cipher.
 fn is_known_unencrypted(outcome: &Verification) -> bool {
-    let has_no_message = outcome.layers.iter().all(|layer| layer.format != "openpgp");
-    has_no_message || (outcome.verdict == Verdict::Pass && !is_encrypted(outcome))
+    let packaging = outcome.packaging();
+    !packaging.may_be_encrypted() || (outcome.verdict == Verdict::Pass && !packaging.is_encrypted())
 }
 
 /// Completes the receipt, gives the archive its final name, and applies the object lock.

@@ -31,7 +31,7 @@ pub struct Census {
     /// Whether the counts include unchanged files, whose sizes and content are unknown.
     #[serde(rename = "incremental", skip_serializing_if = "Not::not")]
     pub(crate) is_incremental: bool,
-    /// Whether some names come from encrypted members.
+    /// Whether some names come from an encrypted archive or from encrypted members.
     #[serde(rename = "confidential", skip_serializing_if = "Not::not")]
     pub is_confidential: bool,
 }

@@ -5,11 +5,14 @@
 
 use std::borrow::Cow;
 
+use serde::Deserialize;
+use serde::de::value::{self, StrDeserializer};
 use veritar_core::code::{self, Severity};
+use veritar_core::{Container, LayerFormat, Protection};
 
 use super::receipt_writing::REPORT_OMITTED;
-use super::{ArchiveRecord, Database, DatabaseKind, Finding, Receipt};
-use crate::facts::{ChainLink, Facts, LossSigns};
+use super::{ArchiveRecord, Database, DatabaseKind, Finding, Layer, Receipt};
+use crate::facts::{ChainLink, Facts, LossSigns, Packaging, PackagingLayer};
 
 /// The entry in [`ArchiveRecord::relaxed`] of an incremental backup whose warning the user has lowered to a note.
 const WARNING_LOWERED: &str = "tar/incremental lowered to info";
@@ -28,6 +31,29 @@ impl ArchiveRecord {
             None => Cow::Owned(Facts { link: link(self), losses: losses(&self.findings), ..Facts::default() }),
         }
     }
+
+    /// Returns how the archive is packed, compressed and encrypted.
+    pub fn packaging(&self) -> Cow<'_, Packaging> {
+        match self.facts.as_ref().and_then(|facts| facts.packaging.as_ref()) {
+            Some(packaging) => Cow::Borrowed(packaging),
+            None => Cow::Owned(Packaging::from_described(&self.layers)),
+        }
+    }
+}
+
+impl Packaging {
+    /// Derives the packaging from the names and details with which released outputs describe the layers.
+    pub fn from_described(layers: &[Layer]) -> Self {
+        // Only the container has no integrity status.
+        let (container, layers) = match layers.split_last() {
+            Some((last, outer)) if last.integrity.is_none() => (Some(last), outer),
+            _ => (None, layers),
+        };
+        Self {
+            layers: layers.iter().map(packaging_layer).collect(),
+            container: container.map(|container| parse_format(container).unwrap_or(Container::Unknown)),
+        }
+    }
 }
 
 impl Receipt {
@@ -41,8 +67,24 @@ impl Receipt {
     }
 }
 
+fn packaging_layer(layer: &Layer) -> PackagingLayer {
+    let format = parse_format(layer).unwrap_or(LayerFormat::Unknown);
+    let has_detail = |name: &str| layer.details.contains_key(name);
+    // An OpenPGP message that is only signed has none of these details. An age file with a damaged header has none
+    // either, but age always encrypts.
+    let is_encrypted =
+        format == LayerFormat::Age || ["cipher", "packet", "s2k", "recipients"].into_iter().any(has_detail);
+    let protection = if is_encrypted { Protection::of_encrypted(has_detail) } else { Protection::None };
+    PackagingLayer { format, protection }
+}
+
+/// The typed formats are serialized under the names that `layers` has always had.
+fn parse_format<'de, T: Deserialize<'de>>(layer: &Layer) -> Option<T> {
+    T::deserialize(StrDeserializer::<value::Error>::new(&layer.format)).ok()
+}
+
 fn databases_by_rules(record: &ArchiveRecord) -> Vec<Database> {
-    let is_single_file = record.layers.last().is_some_and(|layer| layer.format == "file");
+    let is_single_file = record.packaging().is_single_file();
     let databases = record.rules.iter().filter_map(|rules| {
         let captured = |name: &str| rules.captures.get(name).cloned();
         let kind =

@@ -3,6 +3,7 @@
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 mod listing;
+mod packaging;
 mod signs;
 
 use std::collections::BTreeSet;
@@ -14,6 +15,7 @@ use crate::census::Census;
 use crate::database::Database;
 
 pub use listing::{Listing, ListingReader};
+pub use packaging::{Packaging, PackagingLayer};
 pub(crate) use signs::{LossSign, is_about_emptiness};
 pub use signs::{LossSigns, suggests_data_loss};
 
@@ -23,6 +25,9 @@ pub use signs::{LossSigns, suggests_data_loss};
 pub struct Facts {
     /// Whether a restore also needs earlier archives.
     pub link: ChainLink,
+    /// How the archive is packed, compressed and encrypted. Records of earlier releases only have `layers`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packaging: Option<Packaging>,
     /// The files that the directories had, if the archive was written by `tar --listed-incremental`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listing: Option<Box<Listing>>,

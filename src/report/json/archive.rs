@@ -15,11 +15,11 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use veritar_core::hex;
 use veritar_history::document::{
-    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Inventory, Layer, Report, Rule, SecretMember, Secrets,
+    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Inventory, Report, Rule, SecretMember, Secrets,
     TextOrBytes, Tool,
 };
 use veritar_rule::AppliedRuleSet;
-use veritar_verify::{ByteCounts, Comparison, MemberCounts, Verification};
+use veritar_verify::{ByteCounts, Comparison, Layer, MemberCounts, Verification};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
@@ -73,7 +73,7 @@ fn outcome_record(outcome: &Verification) -> ArchiveRecord {
         digests: outcome.digests.named().map(|(name, digest)| (name.to_owned(), digest)).collect(),
         compared: outcome.compared.iter().map(compared).collect(),
         content: outcome.content_hex().map(|hex| BTreeMap::from([("sha256".to_owned(), hex)])),
-        layers: outcome.layers.iter().map(layer).collect(),
+        layers: outcome.layers.iter().map(Layer::to_record).collect(),
         inventory: has_members.then(|| inventory(outcome)),
         content_checks: outcome
             .contents
@@ -94,14 +94,6 @@ fn outcome_record(outcome: &Verification) -> ArchiveRecord {
 
 fn compared(comparison: &Comparison) -> Compared {
     Compared { with: comparison.with.clone(), agrees: comparison.agrees, meaning: Cow::Borrowed(comparison.meaning) }
-}
-
-fn layer(layer: &veritar_verify::Layer) -> Layer {
-    Layer {
-        format: Cow::Borrowed(layer.format),
-        integrity: layer.integrity.map(|integrity| Cow::Borrowed(integrity.as_str())),
-        details: layer.details.iter().map(|(name, value)| (Cow::Borrowed(*name), value.clone())).collect(),
-    }
 }
 
 fn inventory(outcome: &Verification) -> Inventory {

@@ -100,7 +100,7 @@ impl ShownArchive {
     pub fn of(verified: &Verification) -> Self {
         let mut overview = verified.contents.overview.clone().unwrap_or_default();
         // A single dump is read as one member, whose name and time are made up.
-        if verified.layers.last().is_some_and(|layer| layer.format == "file") {
+        if verified.packaging().is_single_file() {
             (overview.dates, overview.files) = (None, Vec::new());
         }
         let time = |seconds| Timestamp::from_second(seconds).ok();
@@ -119,8 +119,7 @@ impl ShownArchive {
         });
         let secrets = &verified.secrets;
         let paths = secrets.list.iter().map(|member| listed_name(&veritar_core::normalized(&member.path))).collect();
-        let has_seen_keys =
-            verified.inventory.entries > 0 && verified.layers.last().is_some_and(|layer| layer.format != "folder");
+        let has_seen_keys = verified.inventory.entries > 0 && !verified.packaging().is_directory();
         Self {
             source: listed_name(verified.source.as_bytes()),
             series: String::new(),

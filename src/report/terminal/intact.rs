@@ -11,9 +11,9 @@ use std::io;
 
 use anstyle::Style;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, human_bytes};
+use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_message, escaped_short, human_bytes};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::{Integrity, Layer, Verification};
+use veritar_verify::{Integrity, Verification};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
 use crate::text::{
@@ -140,7 +140,10 @@ pub fn checks_made(outcome: &Verification) -> Vec<String> {
     checks.extend(
         (outcome.contents.required_paths > 0).then(|| counted(outcome.contents.required_paths, "required path")),
     );
-    checks.extend(outcome.layers.iter().filter_map(|layer| layer_check(layer, outcome)));
+    let layers = outcome.packaging().layers.iter().zip(&outcome.layers);
+    let verified = layers.filter(|(_, layer)| layer.integrity == Some(Integrity::Verified));
+    checks.extend(verified.map(|(typed, layer)| layer_check(typed.format, layer.format)));
+    checks.extend(container_check(outcome));
     if let Some(counts) = outcome.contents.counts.filter(|counts| counts.checked > 0) {
         checks.push(format!("format of {}", counted(counts.checked, "file")));
     }
@@ -158,15 +161,24 @@ fn compared_with(path: &str, archive: &str) -> String {
     }
 }
 
-fn layer_check(layer: &Layer, outcome: &Verification) -> Option<String> {
-    match (layer.format, layer.integrity) {
-        ("age", Some(Integrity::Verified)) => Some("age integrity".to_owned()),
-        ("openpgp", Some(Integrity::Verified)) => Some("OpenPGP integrity".to_owned()),
-        (format, Some(Integrity::Verified)) => Some(format!("{format} checksum")),
-        (format @ ("tar" | "cpio"), None) => Some(counted(outcome.inventory.entries, &format!("{format} member"))),
-        ("zip", None) => Some(format!("checksums of {}", counted(outcome.inventory.entries, "zip member"))),
-        ("folder", None) => Some(format!("{} in the directory", counted(outcome.inventory.files, "file"))),
-        _ => None,
+/// Names the integrity check of a layer. `name` is the name of its format in all outputs.
+fn layer_check(format: LayerFormat, name: &str) -> String {
+    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, Unknown, Xz, Zip, Zstd};
+    match format {
+        Age => "age integrity".to_owned(),
+        OpenPgp => "OpenPGP integrity".to_owned(),
+        Gzip | Zstd | Xz | Bzip2 | Lzip | Lz4 | Compress | Zip | Unknown => format!("{name} checksum"),
+    }
+}
+
+fn container_check(outcome: &Verification) -> Option<String> {
+    let members = &outcome.inventory;
+    match outcome.packaging().container? {
+        Container::Tar => Some(counted(members.entries, "tar member")),
+        Container::Cpio => Some(counted(members.entries, "cpio member")),
+        Container::Zip => Some(format!("checksums of {}", counted(members.entries, "zip member"))),
+        Container::Directory => Some(format!("{} in the directory", counted(members.files, "file"))),
+        Container::File | Container::Unknown => None,
     }
 }
 

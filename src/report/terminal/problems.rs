@@ -13,7 +13,7 @@ use std::io;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, shell_quoted};
 use veritar_history::suggests_data_loss;
-use veritar_verify::{Outcome, Verdict};
+use veritar_verify::{Verdict, Verification};
 
 use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
@@ -29,7 +29,7 @@ const MAX_ALIKE: usize = 3;
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     // With `--fail-on warning`, the problems can be warnings.
     let severity = deciding_finding(outcome).map_or(Severity::Error, |finding| finding.severity);
     let cause = first_damage(outcome);

@@ -10,7 +10,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment,
 };
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
+use veritar_core::{Area, Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::{Format, TrustPolicy};
 use veritar_history::document::Database;
 use veritar_history::suggests_data_loss;
@@ -33,11 +33,6 @@ use crate::verification::{MemberDigests, VerifyOptions, read_opened};
 /// A compressed member may expand to this size before its compression ratio is limited. The value is lower than for a
 /// separate archive, because one archive can have many such members.
 const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
-
-/// An *area* is the part of a finding code before the slash. Findings in these areas mean damage, even if a rule
-/// reports them. Any other finding of a rule only means that the inner archive lacks a file, which may be stored in the
-/// outer archive instead.
-const DAMAGE_AREAS: &[&str] = &["bbolt", "compressed", "content", "cpio", "gzip", "sql", "sqlite", "tar", "zip"];
 
 /// The options for the archives inside an archive.
 pub(super) struct InnerOptions {
@@ -269,7 +264,7 @@ impl InnerArchive {
                 continue;
             }
             let affects_restore = [&code::SQL_RUNS_COMMANDS, &code::DUMP_GENERATED].contains(&finding.code);
-            if finding.code.area() == "content" || affects_restore || suggests_data_loss(finding.code) {
+            if Area::of(finding.code) == Area::Content || affects_restore || suggests_data_loss(finding.code) {
                 damage.push(to_fault(finding));
                 continue;
             }
@@ -280,7 +275,7 @@ impl InnerArchive {
             // Failures of the inner archive are reported for the member. So is a limit that was reached, because the
             // user needs to learn of the limit in order to raise it.
             let is_failure_or_limit = finding.code.on_error == OnError::Fail || finding.code == &code::LIMIT_REACHED;
-            let is_damage = finding.rule.is_none() || DAMAGE_AREAS.contains(&finding.code.area());
+            let is_damage = finding.rule.is_none() || Area::of(finding.code).is_damage_in_inner_archive();
             let is_inconclusive_archive = !is_failure_or_limit && !is_single_file;
             if is_inconclusive_archive {
                 // The inner archive is inconclusive, for example for lack of a key, so it counts as not checked.

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use veritar_archive::{ExpectedContent, FileName, SingleFile};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, normalized, split_path};
+use veritar_core::{Area, Finding, normalized, split_path};
 use veritar_probe::SqlTraits;
 
 use super::MemberResult;
@@ -115,7 +115,7 @@ impl MemberPurposes {
         let is_only_guess = finding.code == &code::EXPORT_TRUNCATED
             || (finding.code == &code::CONTENT_NO_BACKUP && finding.severity == Severity::Warning);
         let is_of_application = match suspect.sql {
-            Some(sql) => finding.code.area() == "sql" && self.is_application_sql(&suspect.path, sql, is_old),
+            Some(sql) => Area::of(finding.code) == Area::Sql && self.is_application_sql(&suspect.path, sql, is_old),
             // A program may be writing to its log during the backup.
             None if finding.code == &code::EXPORT_TRUNCATED && is_log(&suspect.path) => true,
             None => is_only_guess && application_words(&suspect.path) > 0,

@@ -5,6 +5,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use veritar_core::Area;
 use veritar_core::code::Severity;
 use veritar_io::BufferedSource;
 
@@ -51,7 +52,7 @@ fn read(archive: Archive, mut search: DeepSearch) -> Result<DeepResults, Error> 
     let (outcome, search) = reader.walk(search)?.settle().into_parts();
     let mut results = search.map(DeepSearch::finish).unwrap_or_default();
     if let Some(error) = outcome.all_findings().find(|finding| {
-        finding.severity == Severity::Error && (!outcome.is_complete() || finding.code.area() != "source")
+        finding.severity == Severity::Error && (!outcome.is_complete() || Area::of(finding.code) != Area::Source)
     }) {
         results.add_gap(&path, &error.message);
     }

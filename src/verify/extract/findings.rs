@@ -4,31 +4,23 @@ use std::io;
 
 use veritar_archive::{RefusalReason, RefusedMember, UnpackWarning, Unpacked, WarningCount};
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Finding, Location, counted, escaped_short, to_u64};
+use veritar_core::{Area, Finding, Location, counted, escaped_short, to_u64};
 use veritar_rule::Evaluation;
 
 use super::{ExtractOptions, Policy};
 use crate::outcome::{Outcome, Verdict};
-
-/// The findings in these areas are about names or about a product's requirements. The unpacker checks the names itself,
-/// and the requirements do not matter for an extraction.
-const IRRELEVANT_AREAS: [&str; 3] = ["entry", "rule", "rules"];
-
-/// An inconclusive finding in these areas only says that a member was not read, for example because it is encrypted.
-/// Other inconclusive findings, such as a dump without an end marker, can mean that data is missing.
-const UNREAD_AREAS: [&str; 7] = ["age", "content", "limit", "openpgp", "source", "wrapper", "zip"];
 
 /// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
 pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
     // A missing end marker and trailing data can mean that members are lost, so these errors remain.
     let is_about_container = |finding: &Finding| finding.code == &code::RULE_TAR_POLICY;
     let (about_container, mut about_content): (Vec<_>, Vec<_>) = rules.findings.drain(..).partition(is_about_container);
-    about_content.retain(|finding| !IRRELEVANT_AREAS.contains(&finding.code.area()));
+    about_content.retain(|finding| !Area::of(finding.code).is_irrelevant_to_extraction());
     about_content.append(&mut rules.content_findings);
 
     about_container.into_iter().chain(about_content.into_iter().map(|mut finding| {
         let is_damage = finding.code.on_error == OnError::Fail;
-        let is_unread = !is_damage && UNREAD_AREAS.contains(&finding.code.area());
+        let is_unread = !is_damage && Area::of(finding.code).is_unread_if_inconclusive();
         if finding.severity != Severity::Error || is_unread {
             return finding.with_severity(Severity::Info);
         }

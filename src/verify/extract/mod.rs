@@ -132,8 +132,13 @@ impl Extraction {
     /// Returns the results for all archives, outermost first.
     #[doc(hidden)]
     pub fn verifications(&self) -> impl Iterator<Item = Verification> {
-        let innermost = Verification { contents: self.contents.clone(), ..self.outcome.clone().into() };
-        self.outer.iter().cloned().chain([innermost])
+        self.outer.iter().cloned().chain([self.innermost()])
+    }
+
+    /// Returns the result for the archive whose members were extracted.
+    #[doc(hidden)]
+    pub fn innermost(&self) -> Verification {
+        Verification { contents: self.contents.clone(), ..self.outcome.clone().into() }
     }
 }
 

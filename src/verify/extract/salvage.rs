@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use veritar_archive::{MetadataPolicy, Staging};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Condition, Entry, EntryKind, Finding, SecretProvider, normalized, to_u64};
+use veritar_core::{Area, Condition, Entry, EntryKind, Finding, SecretProvider, normalized, to_u64};
 use veritar_io::{ArchivePath, Chunk, MemorySource, Source, open_file, whole_content};
 
 use super::placement::{DamagedFiles, Originals, Placement};
@@ -126,7 +126,7 @@ pub fn extract_salvaged(
     let mut run = |open: &dyn Fn() -> Archive| job.run(ArchiveInput { archive: open(), again: Some(open) }, secrets);
 
     let is_inside_layer =
-        |error: &Finding| error.location.depth.0 > 0 && ["mangled", "source", "wrapper"].contains(&error.code.area());
+        |error: &Finding| error.location.depth.0 > 0 && Area::of(error.code).is_about_unreadable_input();
     let has_unknown_content = volumes.is_empty() && matches!(&*repair.damage, [only] if is_inside_layer(only));
     let result = match repair.result {
         Repaired::Nothing if has_unknown_content => Salvaged::Unchanged(Box::new(run(&|| original(&repair.old_file))?)),

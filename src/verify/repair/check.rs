@@ -15,10 +15,10 @@ use crate::compare::Record;
 use crate::digest::DigestHasher;
 use crate::error::Error;
 use crate::options::ReadOptions;
-use crate::outcome::Outcome;
 use crate::reader::walk;
+use crate::result::Verification;
 use crate::settle::ReadOutcome;
-use crate::verification::{VerifyOptions, verify};
+use crate::verification::{VerifyOptions, verify_with_facts};
 
 /// These warnings report bytes that belong to no member and no header. They may have overwritten members, or be the
 /// remains of members.
@@ -128,11 +128,15 @@ impl DigestMatch {
 ///
 /// # Errors
 /// Fails if the file or a secret cannot be read.
-pub fn errors_in_file(file: Archive, read: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Outcome, Error> {
+pub fn errors_in_file(
+    file: Archive,
+    read: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Verification, Error> {
     let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
     options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
     options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
-    let mut outcome = verify(file, &options, secrets)?;
+    let mut outcome = verify_with_facts(file, &options, secrets)?;
     outcome.findings.retain(|finding| finding.severity == Severity::Error);
     Ok(outcome)
 }

@@ -9,7 +9,7 @@ use std::io::{Cursor, Read, Write as _};
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, OnError};
-use veritar_core::{Depth, Finding, Limits, Location, to_u64, to_usize};
+use veritar_core::{Area, Depth, Finding, Limits, Location, to_u64, to_usize};
 use veritar_envelope::{
     Alteration, Integrity, Proof, Salvaged, Undone, end_of_intact_data, is_foreign_text, message_key, undo_line_feeds,
 };
@@ -143,7 +143,7 @@ impl<F: NewFile> RepairJob<'_, F> {
                 // The change may have revealed a layer that needs a secret. The user can try again with it.
                 let is_new_obstacle = |finding: &Finding| {
                     finding.code.on_error == OnError::Inconclusive
-                        && ["age", "openpgp"].contains(&finding.code.area())
+                        && Area::of(finding.code).is_about_encryption()
                         && old.damage.iter().all(|known| known.code != finding.code)
                 };
                 self.damage.extend(new.damage.into_iter().filter(is_new_obstacle));

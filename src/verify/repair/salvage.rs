@@ -113,7 +113,7 @@ impl<F: NewFile> RepairJob<'_, F> {
     /// Adds the errors that only the checks of dumps and databases find. Returns whether there are any.
     pub(super) fn add_content_errors(&mut self) -> Result<bool, RepairError> {
         let options = self.request.options;
-        let errors = errors_in_file(self.archive(options), options, self.secrets)?.findings;
+        let errors = errors_in_file(self.archive(options), options, self.secrets)?.outcome.findings;
         let has_errors = !errors.is_empty();
         self.damage.retain(|finding| !errors.contains(finding));
         self.damage.extend(errors);

@@ -12,6 +12,7 @@ mod dtr;
 mod encrypt;
 mod fake_client;
 mod fixture;
+mod hidden_names;
 mod images;
 mod joined_series;
 mod live_sqlite;

@@ -1,14 +1,10 @@
 //! Chooses the command that gets the data after an extraction has failed.
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, escaped_message, shell_quoted};
+use veritar_core::{Area, Finding, escaped_message, shell_quoted};
 use veritar_verify::Outcome;
 
 use super::ExtractArgs;
-
-/// `--salvage` can help with errors in these areas.
-const SALVAGEABLE_AREAS: [&str; 11] =
-    ["age", "compressed", "cpio", "gzip", "mangled", "openpgp", "rule", "salvage", "tar", "volume", "zip"];
 
 #[derive(Default)]
 pub(super) struct Advice {
@@ -57,7 +53,7 @@ fn is_unknown_content(error: &Finding) -> bool {
 }
 
 fn is_salvageable(error: &Finding) -> bool {
-    let is_damage = error.code.on_error == OnError::Fail && SALVAGEABLE_AREAS.contains(&error.code.area());
+    let is_damage = error.code.on_error == OnError::Fail && Area::of(error.code).is_salvageable();
     let other_codes = [
         &code::SOURCE_DIGEST,
         &code::TAR_ZEROS_AT_END,

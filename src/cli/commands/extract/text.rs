@@ -9,7 +9,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, counted, counted_as, escaped, escaped_message, escaped_path, human_bytes};
+use veritar_core::{Area, Finding, counted, counted_as, escaped, escaped_message, escaped_path, human_bytes};
 use veritar_envelope::Undone;
 use veritar_report::{ArchiveReport, TextWriter, checks_made, missing_checksums, write_problems, write_text};
 use veritar_verify::document::ExtractionStatus;
@@ -83,7 +83,7 @@ fn write_extracted(
     text.rows("warning", incremental.into_iter().chain(warnings.iter().copied().map(sentence)));
     let fix = with_severity(Severity::Error).chain(warnings).find_map(|finding| finding.fix.as_deref());
     text.rows("next", fix.map(escaped_message).into_iter());
-    let is_shown = |finding: &&Finding| args.verbose || finding.code.area() == "extract";
+    let is_shown = |finding: &&Finding| args.verbose || Area::of(finding.code) == Area::Extract;
     text.rows("note", with_severity(Severity::Info).filter(is_shown).map(sentence));
     text.write(out)
 }
@@ -143,10 +143,11 @@ fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, re
 
 fn write_not_extracted(out: &mut dyn TextWriter, args: &ExtractArgs, extraction: &Extraction) -> io::Result<()> {
     let outcome = &extraction.outcome;
-    if let Some(innermost) = extraction.verifications().last().filter(|_| args.verbose) {
+    let innermost = extraction.innermost();
+    if args.verbose {
         write_text(out, &[ArchiveReport::Outcome(Box::new(innermost))], true)?;
     } else {
-        write_problems(out, outcome)?;
+        write_problems(out, &innermost)?;
     }
 
     let Advice { sentence, command } = Advice::after_failure(args, outcome);
@@ -161,11 +162,12 @@ fn write_unreadable(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Fin
     let mut text = TextReport::new(AnsiColor::Red, "NOT EXTRACTED", &args.archive.name(), "nothing could be salvaged");
     text.rows("error", finished.damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
-    if finished.damage.iter().any(|error| error.location.depth.0 > 0 && error.code.area() == "tar") {
+    if finished.damage.iter().any(|error| error.location.depth.0 > 0 && Area::of(error.code) == Area::Tar) {
         text.row("next", "if the content is not an archive, `veritar cat ARCHIVE > FILE` decodes it");
     }
     // An inconclusive error, such as a missing passphrase, has a fix that lets a second attempt get further.
-    let has_remedy = |error: &&Finding| error.code.on_error == OnError::Inconclusive && error.code.area() != "source";
+    let has_remedy =
+        |error: &&Finding| error.code.on_error == OnError::Inconclusive && Area::of(error.code) != Area::Source;
     text.rows("next", finished.damage.iter().filter(has_remedy).take(1).map(|error| escaped_message(error.fix())));
     text.write(out)
 }

@@ -13,7 +13,7 @@ use clap::{Args, ValueHint};
 use veritar_core::{base_name, code, escaped_path};
 use veritar_io::{ArchivePath, open_file};
 use veritar_verify::{
-    Archive, FolderChecksums, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired,
+    Archive, FolderChecksums, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired, Verification,
     errors_in_file, repair, sidecar_records,
 };
 
@@ -195,7 +195,7 @@ fn verify_new_file(
     args: &RepairArgs,
     options: &ReadOptions,
     secrets: &mut Secrets,
-) -> Result<Outcome, CliError> {
+) -> Result<Verification, CliError> {
     args.show_step("verifying the new file");
     let source = open_file(file.path()).map_err(|error| args.write_error(&error))?.source;
     Ok(errors_in_file(Archive::from_source(&args.to.to_string_lossy(), source), options, secrets)?)

@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 
 use anstyle::AnsiColor;
-use veritar_core::{Condition, Finding, code, counted, escaped_message, escaped_path, shell_quoted};
-use veritar_envelope::{Format, Undone};
+use veritar_core::{Area, Condition, Container, Finding, code, counted, escaped_message, escaped_path, shell_quoted};
+use veritar_envelope::Undone;
 use veritar_report::TextWriter;
 use veritar_verify::document::RepairStatus;
 use veritar_verify::{Certainty, Recovered};
@@ -87,8 +87,9 @@ fn add_unreadable(text: &mut TextReport, finished: &Finished<'_>) {
 
     // An inconclusive error, such as a missing passphrase, has a fix that lets a second attempt get further. The fixes
     // in the area `source`, such as the one for an unknown format, are advice for `verify` and do not help a repair.
-    let has_remedy =
-        |finding: &&Finding| finding.code.on_error == code::OnError::Inconclusive && finding.code.area() != "source";
+    let has_remedy = |finding: &&Finding| {
+        finding.code.on_error == code::OnError::Inconclusive && Area::of(finding.code) != Area::Source
+    };
     if let Some(finding) = damage.iter().find(has_remedy) {
         text.row("next", escaped_message(finding.fix()));
     }
@@ -160,16 +161,16 @@ fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a F
     let is_misleading =
         |finding: &Finding| lacks_secret(finding) || (was_decrypted && finding.code == &code::OPENPGP_PASSPHRASE_WRONG);
     let relevant = || damage.iter().filter(|finding| !is_misleading(finding));
-    relevant().find(|finding| finding.code.area() == "mangled").or_else(|| relevant().next())
+    relevant().find(|finding| Area::of(finding.code) == Area::Mangled).or_else(|| relevant().next())
 }
 
 /// Returns the command that restores from the new file. It depends on the format that the verification found inside the
 /// layers.
 fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
     let quoted = |path: &Path| escaped_message(&shell_quoted(&path.to_string_lossy()));
-    let (keys, layers, errors) = (&args.reading.keys, &written.outcome.layers, &written.outcome.findings);
+    let (keys, packaging, errors) = (&args.reading.keys, written.outcome.packaging(), &written.outcome.findings);
     let mut secrets = String::new();
-    if layers.iter().any(|layer| [Format::OpenPgp.as_str(), Format::Age.as_str()].contains(&layer.format)) {
+    if packaging.may_be_encrypted() {
         for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
             secrets.extend(paths.iter().map(|path| format!(" {option} {}", quoted(path))));
         }
@@ -177,8 +178,8 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
 
     let file = format!("{}{secrets}", quoted(&args.to));
 
-    let advice = match layers.last().map(|layer| layer.format) {
-        Some("tar") if written.is_marked => {
+    let advice = match packaging.container {
+        Some(Container::Tar) if written.is_marked => {
             // The new archive does not say which members are damaged, so only the old one can keep them apart.
             let command = match args.archive.can_be_read_again() && args.volumes.is_empty() {
                 true => format!("veritar extract {}{secrets}", quoted(Path::new(&args.archive.name()))),
@@ -186,13 +187,15 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
             };
             return RowContent::Command(format!("{command} --to restored --salvage"));
         }
-        Some("tar" | "cpio" | "zip" | "file") => {
+        Some(Container::Tar | Container::Cpio | Container::Zip | Container::File) => {
             return RowContent::Command(format!("veritar extract {file} --to restored"));
         }
         _ if errors.iter().any(lacks_secret) => {
             format!("`veritar verify {file}` with the passphrase or key shows what it contains")
         }
-        _ => "open it with the programs for its compression and encryption".to_owned(),
+        Some(Container::Directory | Container::Unknown) | None => {
+            "open it with the programs for its compression and encryption".to_owned()
+        }
     };
     RowContent::Prose(advice)
 }
