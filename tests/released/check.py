@@ -371,7 +371,8 @@ def main():
     subprocess.run(["cargo", "build", *CARGO, "--target-dir", TARGET], cwd=ROOT, check=True)
     found = [f"{directory.name} {difference}" for directory in directories for difference in compare(directory)]
     unchecked = set(released) - set(commits)
-    intended = [line for line in lines("intended") if line.split()[0] not in unchecked]
+    # Only `quick.py` finds the differences of the kind `stored`.
+    intended = [line for line in lines("intended") if line.split()[0] not in unchecked and line.split()[1] != "stored"]
     problems = {
         "These worked with a released version": [difference for difference in found if difference not in intended],
         "These lines in tests/released/intended are not needed": [difference for difference in intended if difference not in found],

@@ -5,8 +5,9 @@ Usage: quick.py                          checks target/debug/veritar
        quick.py record COMMIT [PROGRAM]  records a version, which is built unless PROGRAM is given
 
 `recorded/COMMIT.json` has the options, schemas and verdicts of a version, and its results for the functions in
-`stored.sh`. `recorded/COMMIT.tar.xz` has its rule files and the data that it wrote. As in `check.py`, each difference
-must be listed in the file `intended`.
+`stored.sh`. `recorded/COMMIT.tar.xz` has its rule files and the data that it wrote. If the version has `backup files`,
+`recorded/COMMIT-histories.tar.xz` has several nights of its backups, and `recorded/COMMIT-histories.json` has its
+answers about them (see `histories.py`). As in `check.py`, each difference must be listed in the file `intended`.
 """
 
 import concurrent.futures
@@ -22,6 +23,7 @@ import tempfile
 
 sys.dont_write_bytecode = True
 import check
+import histories
 from check import HERE, ROOT, TODAY, run
 
 RECORDED = HERE / "recorded"
@@ -54,6 +56,36 @@ def read_stored(program, commit, function):
         return call(program, function, directory)
 
 
+def write_stored(program, directory):
+    """Runs `write` of `stored.sh` on the site of `histories.py`, so that the data names nothing of this machine."""
+    site = histories.Site(directory, program)
+    site.add_machine()
+    script = ["env", f"program={program}", f"corpus={CORPUS}", "bash", "-ec", '. "$0"; write', HERE / "stored.sh"]
+    histories.require(site.run(*script, inside=True)[0], "writing the stored data")
+    shutil.rmtree(directory / "machine")
+
+
+def pack(directory, name):
+    options = ["--format=pax", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
+    subprocess.run(["tar", "-cJf", RECORDED / name, *options, "-C", directory, "."], check=True)
+
+
+def ask_about_histories(program, commit):
+    with tempfile.TemporaryDirectory() as directory:
+        subprocess.run(["tar", "-xf", RECORDED / f"{commit}-histories.tar.xz", "-C", directory], check=True)
+        return histories.answers(program, directory)
+
+
+def record_histories(commit, program):
+    with tempfile.TemporaryDirectory() as directory:
+        histories.write(program, pathlib.Path(directory))
+        pack(directory, f"{commit}-histories.tar.xz")
+    # One line for each answer makes the file easy to review.
+    answers = ask_about_histories(program, commit)
+    lines = [f"{json.dumps(question)}: {json.dumps(answer)}" for question, answer in answers.items()]
+    (RECORDED / f"{commit}-histories.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
 def record(commit, program=None):
     program = pathlib.Path(program).resolve() if program else check.build(commit) / "veritar"
     RECORDED.mkdir(exist_ok=True)
@@ -61,9 +93,8 @@ def record(commit, program=None):
         source, stored = pathlib.Path(directory, "source"), pathlib.Path(directory, "stored")
         check.extract(commit, source)
         shutil.copytree(source / "rules", stored / "rules")
-        if call(program, "write", stored)["code"]:
-            sys.exit(f"{commit} failed to write its data")
-        subprocess.run(["tar", "-cJf", RECORDED / f"{commit}.tar.xz", "--format=pax", "-C", stored, "."], check=True)
+        write_stored(program, stored)
+        pack(stored, f"{commit}.tar.xz")
 
         def was_in_corpus(name):
             old = source / "corpus" / name
@@ -85,6 +116,8 @@ def record(commit, program=None):
         "stored": {function: result["types"] for function, result in results.items() if result["code"] == 0},
     }
     (RECORDED / f"{commit}.json").write_text(json.dumps(recording, default=sorted) + "\n")
+    if "veritar backup files" in options:
+        record_histories(commit, program)
     print(f"{commit}: {len(codes)} verdicts; not supported:", *(name for name in functions if results[name]["code"]))
 
 
@@ -104,6 +137,21 @@ def compare(commit, recording, codes, options):
         result = read_stored(TODAY, commit, function)
         changes = ["fails"] if result["code"] else check.changed_fields(as_sets(types), result["types"])
         yield from (f"stored {function}: {change}" for change in changes)
+    yield from compare_histories(commit)
+
+
+def compare_histories(commit):
+    """Yields the answers about a version's backups that today's program gives differently."""
+    recording = RECORDED / f"{commit}-histories.json"
+    if not recording.exists():
+        return
+    today = ask_about_histories(TODAY, commit)
+    if skipped := [question for question, answer in today.items() if answer is None]:
+        print(f"{commit}: skipped {len(skipped)} questions, because this machine does not allow their namespace")
+    for question, answer in json.loads(recording.read_text()).items():
+        for name, old in answer.items() if question not in skipped else ():
+            if (new := today[question].get(name)) != old:
+                yield f"stored {question}: {name}: {json.dumps(old)}, now {json.dumps(new)}"
 
 
 def main():

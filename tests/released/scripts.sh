@@ -62,6 +62,15 @@ released_hold_and_acceptance() {
     _back_up veritar --passphrase-file two --name d --keep-last 1 > log
     [ -e backups/a.tar.gpg ] && [ ! -e backups/b.tar.gpg ]
 }
+# A machine that was not upgraded yet may read the same directory.
+receipts_read_by_the_released_version() {
+    released backup files --help > log || return 0
+    (umask 077 && echo secret > passphrase)
+    for name in a b; do _back_up veritar --passphrase-file passphrase --name $name || return; done
+    released verify backups --passphrase-file passphrase --rules none > log && released status backups > log || return
+    _back_up released --passphrase-file passphrase --name c --keep-last 2 > log
+    [ ! -e backups/a.tar.gpg ] && [ -e backups/b.tar.gpg ]
+}
 extraction_report() {
     released extract --help > log || return 0
     veritar extract "$corpus/good/swarm.tgz" --to files --format json

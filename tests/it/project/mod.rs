@@ -4,4 +4,5 @@ mod docs;
 pub mod examples;
 mod instructions;
 mod packaging;
+mod released_data;
 mod installation;

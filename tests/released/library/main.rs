@@ -14,3 +14,4 @@ mod a481365;
 mod d334833e;
 mod d4bcdae;
 mod r151b9d59;
+mod r9724685b;
