@@ -139,8 +139,8 @@ pub(super) enum Command {
     /// veritar runs the steps that `veritar audit` prints. It asks for confirmation before each step that changes
     /// something. To continue after an interruption, run `veritar restore` again without a path.
     ///
-    /// This command must run as root. It refuses to restore Swarm or UCP on a machine that is part of a Swarm or has
-    /// running containers.
+    /// This command must run as root. It refuses to restore Swarm on a machine that is part of a Swarm or has running
+    /// containers. With `--parts ucp`, it restores UCP on a manager and keeps the Swarm.
     ///
     /// For backups that are not of a Docker cluster, run `veritar audit` and follow the steps that it prints.
     Restore(Box<restore::RestoreArgs>),

@@ -118,9 +118,10 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_
             let address = set.manager_address().unwrap_or("which no archive states");
             let hint =
                 format!("to add it, run `ip addr add {}/32 dev INTERFACE`", set.manager_address().unwrap_or("ADDRESS"));
-            step.needs.insert(0, format!("a machine with the address of the old manager, {address}; {hint}"));
+            let manager = if set.keeps_swarm() { "a manager of the existing Swarm, or else " } else { "" };
+            step.needs.insert(0, format!("{manager}a machine with the address of the old manager, {address}; {hint}"));
         }
-        steps.push(join_nodes());
+        steps.push(join_nodes(set));
     }
 
     steps.extend(match (set.dtr, set.images) {
@@ -133,9 +134,11 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_
 }
 
 /// Returns the step that lets the other nodes join. It comes after the restore of UCP, which must be installed first.
-fn join_nodes() -> PlannedRestoreStep {
+fn join_nodes(set: ClusterRestore<'_>) -> PlannedRestoreStep {
+    let action =
+        if set.keeps_swarm() { "If the Swarm is new, let the other nodes join" } else { "Let the other nodes join" };
     PlannedRestoreStep {
-        action: "Let the other nodes join".to_owned(),
+        action: action.to_owned(),
         commands: vec![
             "docker node ls".to_owned(),
             swarm::keep_private("{ docker swarm join-token manager; docker swarm join-token worker; }", "swarm-join-tokens"),
@@ -183,6 +186,16 @@ impl<'a> ClusterRestore<'a> {
             step.needs.extend(needs);
         }
         steps
+    }
+
+    /// Whether the steps restore UCP into the Swarm that the machine belongs to, if there is one.
+    pub fn keeps_swarm(self) -> bool {
+        self.swarm.is_none() && self.ucp.is_some() && !self.archives().any(is_successor)
+    }
+
+    /// Returns the ID of the installation of UCP that was backed up.
+    pub fn ucp_instance(self) -> Option<&'a str> {
+        self.ucp?.captured("cluster")
     }
 
     /// Whether the steps install DTR or MSR 2.

@@ -1,49 +1,119 @@
 //! Plans the restore of UCP or MKE, which uses the `restore` command of the product's image.
 //!
 //! UCP (Universal Control Plane) is the management layer of Docker Enterprise. It was later renamed MKE.
+//!
+//! The vendor restores UCP on a manager of a Swarm from which UCP has been uninstalled, or on an engine outside of any
+//! Swarm, where the restore creates one. An audit cannot know on which machine its steps will run, so without a backup
+//! of the Swarm, the commands ask the engine.
 
 use veritar_backup::ProductImage;
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
 use super::target::{Image, https_url};
-use super::{ClusterRestore, PlannedRestoreStep, archive, swarm};
+use super::{ClusterRestore, PlannedRestoreStep, archive, stop_if, swarm};
 
 /// The options for running the UCP image. SELinux blocks access to the Docker socket unless labelling is disabled, and
 /// other systems ignore that option.
 const RUN: &str = "--name ucp --security-opt label=disable -v /var/run/docker.sock:/var/run/docker.sock";
 
+/// Stores the ID of the Swarm in `$swarm`. Only a manager that can reach most other managers knows it.
+const FIND_SWARM: &str = "swarm=$(docker info --format '{{with .Swarm.Cluster}}{{.ID}}{{end}}')";
+
+/// Ends a step unless the engine is a working manager. That is a success if the engine belongs to no Swarm.
+const REQUIRE_MANAGER: &str = r#"if test -z "$swarm"; then
+  state=$(docker info --format '{{.Swarm.LocalNodeState}}')
+  if test "${state:-inactive}" = inactive; then echo 'this machine is not part of a Swarm'; exit 0; fi
+  echo 'this node is not a working manager; run the steps on one' >&2; exit 1
+fi"#;
+
+/// Stores the instance IDs of UCP's containers on this node in `$instances`, and its agent services in `$agents`.
+const FIND_INSTALLATION: [&str; 2] = [
+    r#"instances=$(docker container ls --all --filter label=com.docker.ucp.InstanceID \
+  --format '{{.Label "com.docker.ucp.InstanceID"}}')"#,
+    "agents=$(docker service ls --format '{{.Name}}' | sed -n '/^ucp-.*agent/p')",
+];
+const IS_INSTALLED: &str = r#"test -n "$instances$agents""#;
+
 pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
     let image = Image::of(ProductImage::Ucp, ucp);
-    let mut steps = Vec::new();
+    let mut commands = Vec::new();
     let mut restore = format!("docker container run --rm -i {RUN} {} restore", image.name);
-    if let Some(swarm) = set.swarm {
-        steps.push(uninstall(ucp, swarm, &image));
-    } else if let Some(address) = set.manager_address() {
-        restore += &format!(" --host-address {}", shell_quoted(address));
+    if let Some(address) = set.manager_address().filter(|_| set.swarm.is_none()) {
+        // The address is only for a new Swarm. Another manager of the existing one has another address.
+        commands.push(FIND_SWARM.to_owned());
+        commands.push(format!(r#"address=(); test -n "$swarm" || address=(--host-address {})"#, shell_quoted(address)));
+        restore += r#" "${address[@]}""#;
     }
-    steps.push(PlannedRestoreStep {
+    commands.push(archive::pipe(ucp, &restore));
+
+    let uninstall = match set.swarm {
+        Some(swarm) => uninstall_from_restored_swarm(ucp, swarm, &image),
+        None => uninstall_from_live_swarm(ucp, &image),
+    };
+    let restore = PlannedRestoreStep {
         action: "Restore UCP on the same machine".to_owned(),
         warning: Some("deletes the volumes of UCP on this machine before it reads the backup"),
         needs: vec![format!("{}, or a later patch release", image.need())],
-        commands: vec![archive::pipe(ucp, &restore)],
+        commands,
         check: Some(format!(
             "`curl -sk {}/_ping` gets an answer, and for 15 minutes `docker ps` shows no unhealthy container",
             https_url("localhost", set.ucp_port())
         )),
         ..PlannedRestoreStep::default()
-    });
-    steps
+    };
+    vec![uninstall, restore]
+}
+
+fn uninstall_command(image: &Image, quoted_id: &str) -> String {
+    format!("docker container run --rm {RUN} {} uninstall-ucp --id {quoted_id}", image.name)
+}
+
+/// Returns the step that removes UCP from the Swarm that the machine already belongs to, if there is one.
+///
+/// It only removes the installation that was backed up, which has the ID of its Swarm or one in its containers' labels.
+/// Other nodes may have parts of UCP although this one has none, so `uninstall-ucp` runs even then, but may fail. Any
+/// other failure ends the step, because nothing else can remove UCP from the other nodes.
+fn uninstall_from_live_swarm(ucp: &ArchiveRecord, image: &Image) -> PlannedRestoreStep {
+    let mut commands = vec![FIND_SWARM.to_owned(), REQUIRE_MANAGER.to_owned()];
+    commands.extend(FIND_INSTALLATION.map(str::to_owned));
+    if let Some(id) = ucp.captured("cluster").map(shell_quoted) {
+        commands.push(format!(
+            "if test \"$swarm\" = {id} || grep -qxF -e {id} <<< \"$instances\"; then\n  \
+               {} && exit 0\n  \
+               test $? -lt 125\n  \
+               {IS_INSTALLED} || {{ echo 'UCP is already uninstalled'; exit 0; }}\n  \
+               docker node ls >&2\n  \
+               echo 'uninstall-ucp has failed; it needs every node, so start those that are down,' \\\n    \
+                 'or remove them with `docker node rm NODE`, and repeat this step' >&2; exit 1\n\
+             fi",
+            uninstall_command(image, &id)
+        ));
+    }
+    commands.push(stop_if(
+        IS_INSTALLED,
+        "nothing shows that the backup is of the UCP in this Swarm; to replace that UCP, run `uninstall-ucp` yourself",
+    ));
+    PlannedRestoreStep {
+        action: "If this machine is a manager of a Swarm, remove UCP from that Swarm".to_owned(),
+        warning: Some(
+            "deletes UCP and its volumes on all nodes, and stops its Kubernetes and Interlock; your own Swarm services, \
+             secrets and volumes remain",
+        ),
+        needs: vec![format!("{}; without a registry, load it from the offline bundle", image.need())],
+        commands,
+        ..PlannedRestoreStep::default()
+    }
 }
 
 /// Returns the step that removes UCP from the restored Swarm.
 ///
 /// `uninstall-ucp` waits for every node, so it may time out after a disaster. The step then removes the services and
 /// containers itself. Exit codes from 125 mean that Docker could not run the command, or that it was interrupted.
-fn uninstall(ucp: &ArchiveRecord, swarm: &ArchiveRecord, image: &Image) -> PlannedRestoreStep {
+fn uninstall_from_restored_swarm(ucp: &ArchiveRecord, swarm: &ArchiveRecord, image: &Image) -> PlannedRestoreStep {
     let name = &image.name;
     let run = match ucp.captured("cluster").map(shell_quoted) {
-        Some(id) => format!("docker container run --rm {RUN} {name} uninstall-ucp --id {id}"),
+        Some(id) => uninstall_command(image, &id),
         None => format!("docker container run --rm -it {RUN} {name} uninstall-ucp --interactive"),
     };
     let mut commands = Vec::from_iter(swarm::require_restored_manager(swarm));

@@ -10,6 +10,7 @@ mod rehearsals;
 pub mod restore;
 mod restore_extraction;
 mod restore_registry;
+mod restore_ucp;
 mod sets;
 pub mod shared;
 mod vendor;

@@ -1,7 +1,8 @@
 //! Checks whether a cluster can be restored on this machine.
 //!
-//! The machine needs the IP address of the old manager. It must also have nothing to lose, because the restore stops
-//! its engine and replaces its Swarm. DTR needs two free ports.
+//! For a new Swarm, the machine needs the IP address of the old manager. It must also have nothing to lose, because the
+//! restore stops its engine and replaces its Swarm. UCP alone can also be restored on a manager of an existing Swarm.
+//! DTR needs two free ports.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
@@ -11,16 +12,32 @@ use serde_json::Value;
 use veritar_audit::{ClusterRestore, DtrPorts, PartKind, RestoreTarget};
 use veritar_core::escaped_message;
 
+/// Whether the backups belong on this machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Host {
+    Suitable,
+    /// UCP would be restored into a Swarm, and nothing shows that its backup was made there.
+    InOtherSwarm,
+}
+
 /// Checks this machine and its engine. The error says what is missing, or what a restore would destroy.
-pub(super) fn check(restore: ClusterRestore<'_>, target: &RestoreTarget) -> Result<(), String> {
+pub(super) fn check(restore: ClusterRestore<'_>, target: &RestoreTarget) -> Result<Host, String> {
+    let mut host = Host::Suitable;
     if restore.has(PartKind::Swarm) || restore.has(PartKind::Ucp) {
-        check_engine()?;
-        check_address(restore.manager_address())?;
+        let info = engine_info()?;
+        match text_at(&info, "/Swarm/LocalNodeState") {
+            "inactive" | "" => {
+                check_containers(&info)?;
+                check_address(restore.manager_address())?;
+            }
+            state if restore.keeps_swarm() => host = check_manager(&info, state, restore.ucp_instance())?,
+            state => return Err(swarm_in_the_way(state, restore)),
+        }
     }
     if restore.installs_dtr() && target.dtr_node.is_none() {
         check_ports(restore.dtr_ports())?;
     }
-    Ok(())
+    Ok(host)
 }
 
 /// Whether the engine of this machine has this name as a node.
@@ -56,8 +73,8 @@ fn check_ports(ports: DtrPorts) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that the engine answers, and has neither a Swarm nor running containers.
-fn check_engine() -> Result<(), String> {
+/// Returns the engine's description of itself.
+fn engine_info() -> Result<Value, String> {
     let output = Command::new("docker").args(["info", "--format", "{{json .}}"]).output();
     let output = output.map_err(|error| format!("failed to run `docker` ({error}); install Docker Engine first"))?;
     let info: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
@@ -67,16 +84,49 @@ fn check_engine() -> Result<(), String> {
         let reason = reason.unwrap_or_else(|| String::from_utf8_lossy(&output.stderr).trim().to_owned());
         return Err(format!("the Docker engine does not answer ({}); start it first", escaped_message(&reason)));
     }
-    match info.pointer("/Swarm/LocalNodeState").and_then(Value::as_str) {
-        Some("inactive" | "") | None => {}
-        Some(state) => {
-            return Err(format!(
-                "this machine is part of a Swarm ({}), which the restore would replace; use another machine, or leave \
-                 that Swarm with `docker swarm leave --force`",
-                escaped_message(state)
-            ));
-        }
+    Ok(info)
+}
+
+/// Returns a string in `info`, which is empty if it is missing.
+fn text_at<'a>(info: &'a Value, pointer: &str) -> &'a str {
+    info.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Never advises leaving the Swarm, because on its only manager that deletes all services and secrets.
+fn swarm_in_the_way(state: &str, restore: ClusterRestore<'_>) -> String {
+    let has_both = restore.has(PartKind::Swarm) && restore.has(PartKind::Ucp);
+    let alternative = if has_both { ", or keep this Swarm and restore only UCP with `--parts ucp`" } else { "" };
+    format!(
+        "this machine is part of a Swarm ({}), which the restore would replace; use another machine{alternative}",
+        escaped_message(state)
+    )
+}
+
+/// Checks that a node can restore UCP into its Swarm. `instance` is the ID of the UCP that was backed up.
+fn check_manager(info: &Value, state: &str, instance: Option<&str>) -> Result<Host, String> {
+    const LABEL: &str = "com.docker.ucp.InstanceID";
+
+    let swarm = text_at(info, "/Swarm/Cluster/ID");
+    if swarm.is_empty() {
+        let is_manager = info.pointer("/Swarm/ControlAvailable").and_then(Value::as_bool) == Some(true);
+        let reason = Some(text_at(info, "/Swarm/Error")).filter(|error| !error.is_empty()).unwrap_or(state);
+        return Err(match state {
+            "locked" => "the Swarm on this machine is locked; run `docker swarm unlock` first".to_owned(),
+            "active" if !is_manager => "this machine is a worker of a Swarm; restore UCP on a manager".to_owned(),
+            _ => format!(
+                "the Swarm on this machine does not work ({}); repair it first, or use another machine",
+                escaped_message(reason)
+            ),
+        });
     }
+
+    let (filter, format) = (format!("label={LABEL}"), format!("{{{{.Label \"{LABEL}\"}}}}"));
+    let installed = docker_output(&["container", "ls", "--all", "--filter", &filter, "--format", &format]);
+    let is_original = installed.lines().chain([swarm]).any(|id| Some(id) == instance);
+    Ok(if is_original { Host::Suitable } else { Host::InOtherSwarm })
+}
+
+fn check_containers(info: &Value) -> Result<(), String> {
     match info.get("ContainersRunning").and_then(Value::as_u64) {
         Some(count) if count > 0 => Err(format!(
             "the restore would stop the running containers on this machine ({count} in all); stop them first, or use \

@@ -38,6 +38,7 @@ use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+use host::Host;
 use plan::{Handover, Plan, PlannedStep};
 use target::TargetArgs;
 use terminal::Answer;
@@ -202,12 +203,25 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
 
     let plan = Plan::new(restore, handover);
     plan.check_secrets(&args.reading.keys)?;
-    if let Err(reason) = host::check(restore, &target) {
-        output::print_error(&reason);
-        return Ok(ControlFlow::Break(Exit::Fail));
-    }
+    let host = match host::check(restore, &target) {
+        Ok(host) => host,
+        Err(reason) => {
+            output::print_error(&reason);
+            return Ok(ControlFlow::Break(Exit::Fail));
+        }
+    };
 
     output::print_report(|out| describe(out, set, &records, &plan));
+    if host == Host::InOtherSwarm {
+        output::print_warning(
+            "nothing shows that the backup was made in the Swarm of this machine; in another Swarm, UCP gets new \
+             certificates, and administrators need new client bundles",
+        );
+        if args.yes {
+            output::print_error("this may be the wrong Swarm; run without --yes to confirm the restore");
+            return Ok(ControlFlow::Break(Exit::Fail));
+        }
+    }
     let losses = set.losses(&records);
     if args.yes && !losses.is_empty() {
         let state =
