@@ -111,7 +111,8 @@ impl PackedRecords {
             .iter()
             .flat_map(|set| set.parts.iter().chain(set.earlier.iter().flatten()).chain(&set.to_restore));
         let of_series = audit.series.listed.iter().flat_map(Series::selected);
-        for index in parts.filter_map(|part| part.archive).chain(of_series) {
+        let recovered: Vec<usize> = audit.series.listed.iter().flat_map(|series| series.recovered(summaries)).collect();
+        for index in parts.filter_map(|part| part.archive).chain(of_series).chain(recovered) {
             let summary = summaries.get_mut(index).ok_or(io::ErrorKind::NotFound)?;
             let whole = self.whole(index, summary)?;
             *summary = ArchiveRecord { blobs: summary.blobs.take(), ..whole };

@@ -191,13 +191,13 @@ impl Series {
     ) -> Vec<PlannedRestoreStep> {
         let archives: Vec<&ArchiveRecord> = self.restored().filter_map(|backup| records.get(backup.record?)).collect();
         let mut steps = crate::restore::series_steps(&archives, &self.label, &options.secret_options, names);
-        let mut by_archive = BTreeMap::<&str, Vec<&Loss>>::new();
+        let mut by_archive = BTreeMap::<&str, (&ArchiveRecord, Vec<&Loss>)>::new();
         for loss in self.unrestored_losses() {
             if let Some(archive) = crate::losses::last_archive(loss, records) {
-                by_archive.entry(&archive.source).or_default().push(loss);
+                by_archive.entry(&archive.source).or_insert((archive, Vec::new())).1.push(loss);
             }
         }
-        for ((archive, losses), number) in by_archive.into_iter().zip(1..) {
+        for ((archive, losses), number) in by_archive.into_values().zip(1..) {
             steps.push(crate::restore::recovery_step(
                 archive,
                 &losses,
@@ -206,6 +206,12 @@ impl Series {
             ));
         }
         steps
+    }
+
+    /// Returns the record indexes of the archives from which the steps recover lost items.
+    pub(crate) fn recovered(&self, records: &[ArchiveRecord]) -> Vec<usize> {
+        let archives = self.unrestored_losses().filter_map(|loss| crate::losses::last_archive(loss, records));
+        archives.filter_map(|archive| records.iter().position(|record| std::ptr::eq(record, archive))).collect()
     }
 
     /// Returns the first losses that the archives to restore also have.

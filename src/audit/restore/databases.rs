@@ -162,7 +162,7 @@ fn sqlite_files(files: &[&Dump]) -> PlannedRestoreStep {
     PlannedRestoreStep {
         action: "Check the SQLite files, which a program can use as they are".to_owned(),
         commands: files.iter().flat_map(commands).collect(),
-        check: Some("the output is `ok` for each file; stop the program before you put a file in its place".to_owned()),
+        check: Some("the output is `ok` for each file".to_owned()),
         ..PlannedRestoreStep::default()
     }
 }

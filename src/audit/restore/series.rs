@@ -13,6 +13,12 @@ use super::databases::{self, DatabaseNames, Dump};
 use super::download::{is_web, without_leading_dash};
 use super::{PlannedRestoreStep, archive};
 
+/// SQLite does not check that a log belongs to the database next to it. Only the user knows where the old database is,
+/// so every step that leads to replacing one has this warning.
+const OLD_SQLITE_LOGS: &str = "Before you put an SQLite file in its place, stop its program, and move the old database \
+    aside together with its -wal, -shm and -journal files. SQLite would apply them to the restored file, and damage it. \
+    If the restored file has such files of its own, keep them with it.";
+
 /// Returns the steps that restore `archives`, which are a full backup and any incremental backups after it.
 ///
 /// `label` names the new directory and databases. `secret_options` are the options that decrypt the archives.
@@ -37,18 +43,37 @@ pub(crate) fn series_steps(
 }
 
 /// Returns the step that extracts the last `archive` with items that the restored backup lacks.
-pub(crate) fn recovery_step(archive: &str, losses: &[&Loss], label: &str, secret_options: &str) -> PlannedRestoreStep {
+pub(crate) fn recovery_step(
+    archive: &ArchiveRecord,
+    losses: &[&Loss],
+    label: &str,
+    secret_options: &str,
+) -> PlannedRestoreStep {
     let subjects: Vec<String> = losses.iter().map(|loss| loss.subject()).collect();
-    let source = shell_quoted(&without_leading_dash(archive));
-    let command = format!("veritar extract {source} --to recovered-{label} {}", secret_options.trim());
+    let (source, directory) = (quoted_source(archive), format!("recovered-{label}"));
+    let command = format!("veritar extract {source} --to {directory} {}", secret_options.trim());
     PlannedRestoreStep {
-        action: format!("Recover {} from {}", subjects.join(" and "), escaped(archive.as_bytes())),
-        commands: vec![command.trim_end().to_owned()],
-        check: Some(format!(
-            "recovered-{label} has the data; an incremental archive also needs the archives before it"
-        )),
+        action: format!("Recover {} from {}", subjects.join(" and "), escaped(archive.source.as_bytes())),
+        warning: has_sqlite(archive).then_some(OLD_SQLITE_LOGS),
+        commands: [command.trim_end().to_owned()].into_iter().chain(copy_sqlite_logs(archive, &directory)).collect(),
+        check: Some(format!("{directory} has the data; an incremental archive also needs the archives before it")),
         ..PlannedRestoreStep::default()
     }
+}
+
+/// Whether restoring the archive yields an SQLite file.
+fn has_sqlite(archive: &ArchiveRecord) -> bool {
+    let is_sqlite = |database: &Database| matches!(database.kind, DatabaseKind::Sqlite | DatabaseKind::SqliteSql);
+    archive.all_databases().iter().any(is_sqlite)
+}
+
+/// The newest changes of an SQLite database can be in a file next to it, which `veritar extract` does not read. Returns
+/// the command that copies such files into `directory`, if the archive is a single database that has any.
+fn copy_sqlite_logs(archive: &ArchiveRecord, directory: &str) -> Option<String> {
+    let has_log = archive.findings.iter().any(|finding| finding.code == code::SQLITE_LOG.id);
+    let source = quoted_source(archive);
+    let copy = format!("if test -e {source}\"$log\"; then cp {source}\"$log\" {directory}/; fi");
+    (has_log && format_of(archive) == "file").then(|| format!("for log in -wal -journal; do {copy}; done"))
 }
 
 /// Returns the format that holds the members: `tar`, `cpio`, `folder`, or `file` for a single dump.
@@ -108,13 +133,8 @@ impl Plan<'_> {
             command += &format!(" --severity {}=warning", accepted.id);
         }
 
-        let mut commands = vec![command];
+        let commands = [command].into_iter().chain(copy_sqlite_logs(archive, directory)).collect();
         let is_single_file = format_of(archive) == "file";
-        // The newest changes of an SQLite database can be in a file next to it, which `veritar extract` does not read.
-        if is_single_file && archive.findings.iter().any(|finding| finding.code == code::SQLITE_LOG.id) {
-            let copy = format!("if test -e {source}\"$log\"; then cp {source}\"$log\" {directory}/; fi");
-            commands.push(format!("for log in -wal -journal; do {copy}; done"));
-        }
         PlannedRestoreStep {
             action: format!("Extract the {} into a new directory", if is_single_file { "backup" } else { "files" }),
             needs: self.needs(),
@@ -210,13 +230,16 @@ impl Plan<'_> {
         }
 
         let is_only_a_dump = format_of(archive) == "file" || dumps.iter().any(|dump| dump.database.member.is_empty());
+        // An incremental backup lacks the databases that have not changed.
+        let warning = self.archives.iter().copied().any(has_sqlite).then_some(OLD_SQLITE_LOGS);
         let action = match (is_only_a_dump, dumps.is_empty()) {
+            (true, false) if warning.is_some() => "Replace the old database with the restored file".to_owned(),
             (true, false) => return None,
             (true, true) => format!("Load the file in {directory} with the program that it belongs to"),
             (false, _) => {
                 format!("Stop the programs that use the files, and move the files from {directory} to their place")
             }
         };
-        Some(PlannedRestoreStep { action, needs, ..PlannedRestoreStep::default() })
+        Some(PlannedRestoreStep { action, warning, needs, ..PlannedRestoreStep::default() })
     }
 }

@@ -7,6 +7,7 @@ mod layouts;
 mod losses;
 mod model;
 mod schedules;
+mod sqlite_logs;
 mod steps;
 
 use base64::Engine as _;
