@@ -12,7 +12,7 @@ use veritar_verify::ReadOptions;
 
 use crate::postgres::{self, Dump};
 use crate::source::Source;
-use crate::{Failure, RehearsalContext, RehearsalOptions, VerifiedArchive, mysql};
+use crate::{Failure, RehearsalContext, RehearsalOptions, VerifiedArchive, listed, mysql};
 
 /// The name of the new database if neither the user nor the dump states one.
 pub(crate) const DEFAULT_DATABASE: &str = "restored";
@@ -47,10 +47,10 @@ pub fn write_restore_script(
     let head = if has_several_files { Vec::new() } else { source.head(context)? };
     let written = match SqlEngine::of_sql(&head) {
         _ if has_several_files && path.is_dir() => {
-            postgres::write_script(&Dump::Directory(path), database, context, out)
+            postgres::write_script(&Dump::Directory(path), database, context, out, warn)
         }
-        _ if is_postgres_dump(&head) => postgres::write_script(&Dump::Custom(&source), database, context, out),
-        Some(SqlEngine::Postgres) => postgres::write_script(&Dump::Plain(&source), database, context, out),
+        _ if is_postgres_dump(&head) => postgres::write_script(&Dump::Custom(&source), database, context, out, warn),
+        Some(SqlEngine::Postgres) => postgres::write_script(&Dump::Plain(&source), database, context, out, warn),
         Some(SqlEngine::Mysql) => mysql::write_script(&source, &head, database, context, out, warn),
         Some(SqlEngine::Sqlite) | None => {
             let message =
@@ -61,4 +61,15 @@ pub fn write_restore_script(
     written?.map_err(|error| {
         Failure::InputOutput(format!("the restore is incomplete, because its script could not be written: {error}"))
     })
+}
+
+/// Names the `tables` whose rows are stored outside of the restored database, if there are any.
+pub(crate) fn warn_about_skipped_rows(tables: &[String], warn: &dyn Fn(&str)) {
+    if !tables.is_empty() {
+        warn(&format!(
+            "the rows of {} are left out, because loading them would change the table or file that stores them; if \
+             that is lost too, load these rows yourself",
+            listed(tables)
+        ));
+    }
 }

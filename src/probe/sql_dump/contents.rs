@@ -140,7 +140,8 @@ impl DumpContents {
             DumpPart::Comment(text) if self.program != SqlProgram::Sqlite => {
                 self.add_postgres_comment(text.trim_ascii(), offset)
             }
-            DumpPart::Comment(_) | DumpPart::Tokens(..) | DumpPart::Semicolon | DumpPart::CopiedRows(_) => {}
+            DumpPart::Comment(_) | DumpPart::Tokens(..) | DumpPart::CopiedRows(_) => {}
+            DumpPart::Semicolon | DumpPart::EmptyStatement | DumpPart::EndOfRows => {}
             DumpPart::Command(text) => {
                 self.syntax.add_command(text, offset);
                 self.add_command(text.trim_ascii());

@@ -44,6 +44,10 @@ pub(super) enum DumpPart<'a> {
     Tokens(&'a [Token], u64),
     /// The semicolon of the statement whose tokens follow. Only a reader of all tokens reports it.
     Semicolon,
+    /// A semicolon without a statement. Only a reader of all tokens reports it.
+    EmptyStatement,
+    /// The end of the `\.` after the rows of a `COPY`. Only a reader of all tokens reports it.
+    EndOfRows,
     /// The number of rows that followed the last `COPY`.
     CopiedRows(u64),
     /// The start of a last statement that has no semicolon.
@@ -334,7 +338,8 @@ impl StatementReader {
                 // These are the last two bytes of `DELIMITER `.
                 let follows_delimiter_word = [before, last] == *b"R ";
                 if self.tokens.keeps_all_statements() {
-                    report(DumpPart::Semicolon, offset);
+                    let is_empty = self.tokens.tokens().is_empty();
+                    report(if is_empty { DumpPart::EmptyStatement } else { DumpPart::Semicolon }, offset);
                 }
                 let Some(state) = self.end_statement(follows_delimiter_word, report) else { return };
                 state
@@ -544,6 +549,9 @@ impl StatementReader {
             None => return used,
         }
         report(DumpPart::CopiedRows(self.copy.last_table_rows()), self.state_offset);
+        if self.tokens.keeps_all_statements() {
+            report(DumpPart::EndOfRows, self.offset.saturating_add(to_u64(used)));
+        }
         self.return_to_code();
         used
     }

@@ -18,9 +18,9 @@ use veritar_core::{code, escaped_short};
 use crate::confinement::{Confinement, Input, Lines, Scratch, Watch};
 use crate::counts::{report_differences, report_figures};
 use crate::plan::{MysqlPlan, filled};
-use crate::script::DEFAULT_DATABASE;
+use crate::script::{DEFAULT_DATABASE, warn_about_skipped_rows};
 use crate::source::Source;
-use crate::{Failure, Rehearsal, RehearsalContext};
+use crate::{Failure, Rehearsal, RehearsalContext, listed};
 use header::Header;
 use installation::Installation;
 use messages::{ClientOutput, END_QUERY, FirstError};
@@ -51,6 +51,9 @@ pub(crate) fn rehearse(
     let plan = MysqlPlan::new(&outline, header.database.as_deref(), b"veritar_rehearsal");
     let definers = outline.definers.iter().map(|account| escaped_short(&[&*account.user, &account.host].join(&b'@')));
     rehearsal.add_prerequisites("definer", definers.filter(|account| account != "root@localhost").collect());
+    if plan.skipped_tables().next().is_some() {
+        rehearsal.leave_out("the rows of tables that are stored elsewhere");
+    }
     rehearsal.add_engine(&installation.version.to_string());
 
     let watch = Watch::restoring(options, rehearsal);
@@ -105,6 +108,20 @@ pub(crate) fn write_script(
         let names: Vec<String> = plan.databases().into_iter().map(escaped_short).collect();
         warn(&format!("--database does not apply, because the dump refers to {} by name", names.join(", ")));
     }
+    let outside: Vec<String> = plan.outside_databases().into_iter().map(escaped_short).collect();
+    if !outside.is_empty() {
+        warn(&format!(
+            "definitions in the dump name {}, and will keep using that instead of the restored database",
+            listed(&outside)
+        ));
+    }
+    if plan.has_unknown_targets() {
+        let alternative = if original.is_some() { ", or leave out --database" } else { "" };
+        warn(&format!(
+            "a routine builds statements that could change any database; use a server without data{alternative}"
+        ));
+    }
+    warn_about_skipped_rows(&plan.skipped_tables().map(escaped_short).collect::<Vec<_>>(), warn);
     if !outline.events.is_empty() {
         warn(
             "events are created disabled, because they could delete restored rows; see `SHOW EVENTS`, \

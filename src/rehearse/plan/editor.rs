@@ -12,7 +12,7 @@ pub(super) enum Edit {
     Replace(Vec<u8>),
     Wrap {
         before: Vec<u8>,
-        after: &'static str,
+        after: Vec<u8>,
     },
     /// Puts this quoted name in the place of the one after the keyword `DATABASE`.
     RenameDatabase(Vec<u8>),
@@ -45,11 +45,9 @@ impl<'a> Editor<'a> {
         }
     }
 
-    pub(super) fn finish(mut self, epilogue: &[u8]) -> io::Result<()> {
-        // The outline completes a last statement in the same way.
-        if !self.edits.is_empty() {
-            self.write_all(b"\n;")?;
-        }
+    /// `ending` is edited as if it were a part of the dump.
+    pub(super) fn finish(mut self, ending: &[u8], epilogue: &[u8]) -> io::Result<()> {
+        self.write_all(ending)?;
         self.emit(epilogue);
         self.result.and_then(|()| self.out.flush())
     }
@@ -71,7 +69,7 @@ impl<'a> Editor<'a> {
                 }
                 self.emit(piece);
                 if is_last {
-                    self.emit(after.as_bytes());
+                    self.emit(after);
                 }
             }
             Edit::RenameDatabase(name) => self.rewrite_start(piece, is_first, is_last, |start| renamed(start, name)),
@@ -178,14 +176,14 @@ mod tests {
         let position = |index: usize| to_u64(parts[..index].concat().len())..to_u64(parts[..=index].concat().len());
         let edits = [
             (position(1), Edit::OMIT),
-            (position(3), Edit::Wrap { before: b"<".to_vec(), after: ">" }),
+            (position(3), Edit::Wrap { before: b"<".to_vec(), after: b">".to_vec() }),
             (position(4), Edit::RenameDatabase(b"new".to_vec())),
         ];
         for size in 1..100 {
             let mut out = Vec::new();
             let mut editor = Editor::new(&edits, &mut out);
             parts.concat().as_bytes().chunks(size).for_each(|piece| editor.write_all(piece).unwrap());
-            editor.finish(b"end").unwrap();
+            editor.finish(b"", b"end").unwrap();
             assert_eq!(out, b"a\n\n b <SET y;>ALTER ROLE \"a database b\" IN DATABASE new SET z;\nend");
         }
     }

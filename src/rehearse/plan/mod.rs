@@ -28,6 +28,8 @@ pub(crate) struct Script {
     preamble: Vec<u8>,
     /// The edits by their positions in the dump, in order. None changes the number of lines.
     edits: Vec<(Range<u64>, Edit)>,
+    /// The text with which the outline has completed the last statement of the dump. The edits apply to it, too.
+    ending: &'static [u8],
     epilogue: Vec<u8>,
 }
 
@@ -43,7 +45,7 @@ impl Script {
         let mut editor = Editor::new(&self.edits, out);
         editor.emit(&self.preamble);
         write_dump(&mut editor)?;
-        Ok(editor.finish(&self.epilogue))
+        Ok(editor.finish(self.ending, &self.epilogue))
     }
 
     /// Converts the number of a line in the script to its number in the dump. The result is 0 for the preamble.

@@ -1,11 +1,11 @@
 //! Plans the restore of a PostgreSQL dump with `psql`.
 //!
 //! A dump of one database goes into a new database, whichever database it names. Any other dump keeps its names, and is
-//! refused by a server that has data.
+//! refused by a server that has data. A foreign table leads out of the new database, so its rows are left out.
 
 use std::collections::BTreeSet;
 
-use veritar_probe::{Adjustment, CreatedDatabase, DumpOutline};
+use veritar_probe::{Adjustment, CreatedDatabase, DumpOutline, OutlineReader, TableName};
 
 use super::{Edit, Script, filled, quoted_name, quoted_text};
 
@@ -42,6 +42,14 @@ const NO_TRANSACTION_TIMEOUT: &str =
     "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name = 'transaction_timeout';";
 /// A dump makes a database read-only before it loads the content, if the original one was.
 const ALLOW_WRITING: &str = r" \\ SET default_transaction_read_only = off;";
+
+/// Makes the server refuse the rows that reach a foreign table in another way, as through a partitioned table or a
+/// function. The function is temporary, so the server drops the trigger when the session ends, even after an error.
+const PROTECT_FOREIGN_TABLE: &str = " CREATE OR REPLACE FUNCTION pg_temp.{}() RETURNS trigger LANGUAGE plpgsql AS \
+    $$ BEGIN RAISE 'the dump would change the data behind the foreign table %', TG_TABLE_NAME \
+    USING ERRCODE = 'fdw_error'; END $$; \
+    CREATE TRIGGER veritar_restore BEFORE INSERT OR UPDATE OR DELETE ON {}.{} \
+    FOR EACH ROW EXECUTE PROCEDURE pg_temp.{}();";
 
 /// A dump of one database lacks the memberships of roles, on which a materialized view may rely.
 const TEMPORARILY: &str = "until the restore succeeds";
@@ -98,6 +106,12 @@ impl<'o> PostgresPlan<'o> {
         without_built_in(&outline.used_tablespaces).filter(|name| !outline.created_tablespaces.contains_key(*name))
     }
 
+    /// Returns the foreign tables whose rows the script leaves out.
+    pub(crate) fn skipped_tables(&self) -> impl Iterator<Item = &'o TableName> {
+        let tables = self.outline.databases.values().flat_map(|database| &database.foreign_tables);
+        tables.filter(|(_, has_rows)| **has_rows).map(|(name, _)| name)
+    }
+
     pub(crate) fn script(&self, purpose: Purpose) -> Script {
         let mut preamble = b"\\set ON_ERROR_STOP on\n\\set AUTOCOMMIT on\n\\out /dev/null\n".to_vec();
         self.add_guards(&mut preamble);
@@ -115,13 +129,17 @@ impl<'o> PostgresPlan<'o> {
             preamble.extend(b"\\set ON_ERROR_STOP off\n\\out\n");
         }
 
-        let mut epilogue = b"\n;\n".to_vec();
+        let mut epilogue = b"\n".to_vec();
+        if self.outline.databases.values().any(|database| !database.foreign_tables.is_empty()) {
+            // `psql` does not wait until the server has cleaned up after the session.
+            epilogue.extend(b"DISCARD TEMP;\n");
+        }
         if self.missing_roles().any(|role| self.outline.acting_roles.contains(role)) {
             epilogue.extend(filled(END_TEMPORARY_PRIVILEGES, &[TEMPORARILY.as_bytes()]));
         }
         let adjustments = self.outline.adjustments.iter();
         let edits = adjustments.filter_map(|(position, adjustment)| Some((position.clone(), self.edit(adjustment)?)));
-        Script { preamble, edits: edits.collect(), epilogue }
+        Script { preamble, edits: edits.collect(), ending: OutlineReader::ENDING, epilogue }
     }
 
     fn add_guards(&self, sql: &mut Vec<u8>) {
@@ -205,9 +223,12 @@ impl<'o> PostgresPlan<'o> {
         Some(match (adjustment, &self.database) {
             (Adjustment::CreatesPublicSchema, _) => Edit::Replace(b"CREATE SCHEMA IF NOT EXISTS public;".to_vec()),
             (Adjustment::SetsTransactionTimeout, _) => Edit::Replace(NO_TRANSACTION_TIMEOUT.into()),
-            (Adjustment::NeedsTablespace(name), _) => {
-                Edit::Wrap { before: filled(IF_TABLESPACE, &[&quoted_text(name)]), after: ELSE_DEFAULT_TABLESPACE }
-            }
+            (Adjustment::NeedsTablespace(name), _) => Edit::Wrap {
+                before: filled(IF_TABLESPACE, &[&quoted_text(name)]),
+                after: ELSE_DEFAULT_TABLESPACE.into(),
+            },
+            (Adjustment::CreatesForeignTable(name), _) => Edit::Wrap { before: Vec::new(), after: protection(name) },
+            (Adjustment::Empty | Adjustment::LoadsForeignRows, _) => Edit::OMIT,
             (Adjustment::Connects(name), None) | (Adjustment::Connects(_), Some(name)) => Edit::Replace(connect(name)),
             (Adjustment::ChangesDatabase, name) => Edit::RenameDatabase(quoted_name(name.as_ref()?)),
             // `pg_dumpall --clean` replaces the initial databases, in order to restore their encodings.
@@ -218,6 +239,13 @@ impl<'o> PostgresPlan<'o> {
             (Adjustment::Needless | Adjustment::DropsDatabase(_) | Adjustment::CreatesDatabase(_), _) => Edit::OMIT,
         })
     }
+}
+
+/// Each table gets a function of its own, because the dump may create each as another role.
+fn protection(name: &TableName) -> Vec<u8> {
+    let (schema, table) = (quoted_name(&name.schema), quoted_name(&name.table));
+    let function = format!("refuse_{}", &blake3::hash(&filled("{}.{}", &[&schema, &table])).to_hex()[..16]);
+    filled(PROTECT_FOREIGN_TABLE, &[function.as_bytes(), &schema, &table, function.as_bytes()])
 }
 
 fn options_variable(database: &[u8]) -> Vec<u8> {

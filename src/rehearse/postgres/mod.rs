@@ -29,7 +29,7 @@ use veritar_core::code;
 
 use super::confinement::{Confinement, Input, Scratch, Watch};
 use super::plan::{PostgresPlan, Purpose};
-use super::script::DEFAULT_DATABASE;
+use super::script::{DEFAULT_DATABASE, warn_about_skipped_rows};
 use super::{Failure, Rehearsal, RehearsalContext};
 use classify::Classifier;
 use conclusion::Evidence;
@@ -60,6 +60,9 @@ pub(super) fn rehearse(
     let outline = Arc::new(rehearsal.rehearsal_only_step("read the dump", || dump.outline(&converter, context))?);
     let plan = PostgresPlan::new(&outline, Some(REHEARSAL_NAME), REHEARSAL_NAME);
     prerequisites::report(&plan, rehearsal);
+    if plan.skipped_tables().next().is_some() {
+        rehearsal.leave_out("the rows of foreign tables");
+    }
     rehearsal.add_engine(&installation.name());
 
     let invents_roles = plan.missing_roles().any(|role| role != prerequisites::superuser(&outline));
@@ -83,9 +86,15 @@ pub(super) fn write_script(
     database: Option<&str>,
     context: &mut RehearsalContext<'_>,
     out: Input<'_>,
+    warn: &dyn Fn(&str),
 ) -> Result<std::io::Result<()>, Failure> {
     let outline = dump.outline(&Converter::InPath, context)?;
-    let script = PostgresPlan::new(&outline, database, DEFAULT_DATABASE).script(Purpose::Restore);
+    let plan = PostgresPlan::new(&outline, database, DEFAULT_DATABASE);
+    let shown = |name: &[u8]| prerequisites::shown(name, outline.encoding.as_deref());
+    let skipped = plan.skipped_tables().map(|name| format!("{}.{}", shown(&name.schema), shown(&name.table)));
+    warn_about_skipped_rows(&skipped.collect::<Vec<_>>(), warn);
+
+    let script = plan.script(Purpose::Restore);
     let watch = Watch::checking(context.options);
     script.write(out, |editor| dump.write_sql(&Converter::InPath, context, &watch, editor))
 }

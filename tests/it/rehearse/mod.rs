@@ -6,6 +6,7 @@ mod extract;
 mod files;
 mod guards;
 mod healthy_dumps;
+mod live_data;
 mod others;
 mod containers;
 mod mysql_and_sqlite;

@@ -7,6 +7,7 @@
 //! kept as bytes.
 
 mod reader;
+mod references;
 mod splitter;
 mod statement;
 
@@ -26,10 +27,16 @@ pub struct ClientOutline {
     pub expected_databases: BTreeSet<Vec<u8>>,
     /// Whether the dump writes to the database in which the restore starts.
     pub uses_initial_database: bool,
-    /// The names before a dot in all definitions. Each is a database, a table or an alias.
+    /// The databases that qualify names in any statement. A name that may be an alias instead counts too.
     pub qualifiers: BTreeSet<Vec<u8>>,
     /// The subset of the qualifiers through which the dump, its triggers or its events can write.
     pub written_qualifiers: BTreeSet<Vec<u8>>,
+    /// The subset of the qualifiers through which a routine can write when it is called.
+    pub routine_qualifiers: BTreeSet<Vec<u8>>,
+    /// Whether a routine or event runs a statement from a string, whose target cannot be read.
+    pub has_dynamic_sql: bool,
+    /// The positions of the statements that change the rows of [external](ClientTable::is_external) tables, in order.
+    pub external_changes: Vec<Range<u64>>,
     /// Whether the dump changes accounts, or has a statement whose target cannot be read.
     pub may_change_anything: bool,
     /// The definers that the dump does not create.
@@ -59,6 +66,10 @@ pub struct ClientOutline {
 pub struct ClientTable {
     /// Whether it only shows rows that are stored elsewhere.
     pub is_view: bool,
+    /// Whether its storage engine passes changes on to other tables or to a file, as `FEDERATED` does.
+    pub is_external: bool,
+    /// Whether the dump has rows for an external table. They do not count as `rows`.
+    pub has_external_rows: bool,
     /// The number of rows that the dump loads.
     pub rows: u64,
     /// Whether the dump adds or deletes rows that cannot be counted, as with `INSERT … SELECT`.

@@ -1,11 +1,13 @@
 //! Builds the outline of a dump for MySQL or SQLite from its statements.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use veritar_archive::SqlEngine;
 
+use super::references::References;
 use super::splitter::Splitter;
-use super::statement::{Statement, Token};
+use super::statement::{MAX_TOKEN_BYTES, Statement, Token};
 use super::{Account, ClientOutline, ClientTable};
 
 /// An outline holds at most this many names and positions, which take up to 500 bytes each.
@@ -16,6 +18,13 @@ const OBJECTS: &str = "database schema table view trigger event procedure functi
 /// The statements that can only write to the current database, or to one that qualifies a name in them.
 const ORDINARY_STATEMENTS: &str =
     "set lock unlock start begin commit rollback flush select do call update analyze optimize grant show pragma";
+/// These words can stand between the verb of a statement and the table whose rows it changes.
+const MODIFIERS: &str = "or replace low_priority high_priority delayed ignore into from table";
+
+/// The storage engines whose rows are in other tables.
+const EXTERNAL_ENGINES: &str = "federated spider vp oqgraph sphinx merge mrg_myisam";
+/// The types of the engine `CONNECT` that keep a file in the database's directory, unless the table names another.
+const CONNECT_FILE_TYPES: &str = "dos fix bin csv fmt dbf xml json bson ini vec";
 
 type TableKey = (Option<Vec<u8>>, Vec<u8>);
 
@@ -42,10 +51,18 @@ impl ClientOutlineReader {
     /// Ends the dump.
     pub fn finish(mut self) -> ClientOutline {
         self.builder.outline.delimiter = self.splitter.finish(&mut |statement| self.builder.add(statement));
-        let Builder { mut outline, created_accounts, runs_definitions, has_dynamic_sql, .. } = self.builder;
+        let Builder { mut outline, created_accounts, runs_definitions, view_qualifiers, program_targets, .. } =
+            self.builder;
         outline.definers.retain(|account| !created_accounts.contains(account));
+        // A view passes changes on to its tables, which may be further views.
+        let is_changed = |name: &[u8]| program_targets.contains(&name.to_ascii_lowercase());
+        if outline.tables.iter().any(|((_, name), table)| table.is_view && is_changed(name)) {
+            outline.routine_qualifiers.extend(view_qualifiers);
+        }
+        let changes_external = outline.tables.iter().any(|((_, name), table)| table.is_external && is_changed(name));
+        outline.may_change_anything |= outline.may_fire_triggers && changes_external;
         if runs_definitions {
-            outline.may_change_anything |= has_dynamic_sql;
+            outline.may_change_anything |= outline.has_dynamic_sql;
             outline.written_qualifiers.clone_from(&outline.qualifiers);
         }
         outline
@@ -63,8 +80,10 @@ struct Builder {
     triggering: BTreeSet<TableKey>,
     /// Whether views and routines may be run, and not only defined.
     runs_definitions: bool,
-    /// Whether a routine or event runs a statement from a string, whose target cannot be read.
-    has_dynamic_sql: bool,
+    /// The databases that views name.
+    view_qualifiers: BTreeSet<Vec<u8>>,
+    /// The objects that routines, triggers and events may change, in lower case.
+    program_targets: BTreeSet<Vec<u8>>,
     /// The table or view that the current statement is about.
     subject: Option<Vec<u8>>,
 }
@@ -76,6 +95,9 @@ impl Builder {
         if self.outline.is_too_large {
             return;
         }
+        if self.add_external_change(verb, rest, &statement.position) {
+            return;
+        }
         if is_about_replication(verb, rest) {
             return self.outline.replication.push(statement.position.clone());
         }
@@ -83,8 +105,9 @@ impl Builder {
         let is_definition = verb.is_any("create alter drop");
         let object = rest.iter().position(|token| token.is_any(OBJECTS)).filter(|_| is_definition);
         let object = object.and_then(|position| rest.get(position..)?.split_first());
-        let is_only_defined = object.is_some_and(|(kind, _)| kind.is("view") || kind.is_any(ROUTINES));
-        self.add_qualifiers(rest, is_only_defined);
+        if statement.tokens.contains(&Token::Symbol(b'.')) || object.is_some() {
+            self.add_references(&statement.tokens, object.map(|(kind, _)| kind));
+        }
 
         // With another delimiter, the server also runs what follows a semicolon.
         let has_body =
@@ -92,7 +115,7 @@ impl Builder {
         let has_hidden_statement = !has_body && rest.iter().rev().skip(1).any(|token| *token == Token::Symbol(b';'));
         self.outline.may_change_anything |= has_hidden_statement || statement.is_too_long();
 
-        self.has_dynamic_sql |= has_body && rest.iter().any(|token| token.is("execute"));
+        self.outline.has_dynamic_sql |= has_body && runs_unknown_statement(rest);
 
         if let Some((kind, after_kind)) = object {
             self.outline.has_routines |= kind.is_any(ROUTINES);
@@ -116,12 +139,14 @@ impl Builder {
 
     fn items(&self) -> usize {
         let outline = &self.outline;
-        let names = [&outline.databases, &outline.qualifiers, &outline.enum_columns].map(BTreeSet::len);
+        let names =
+            [&outline.databases, &outline.qualifiers, &outline.enum_columns, &self.program_targets].map(BTreeSet::len);
         let others = [
             outline.tables.len(),
             outline.subjects.len(),
             outline.replication.len(),
             outline.events.len(),
+            outline.external_changes.len(),
             outline.definers.len(),
             self.created_accounts.len(),
             self.triggering.len(),
@@ -129,16 +154,46 @@ impl Builder {
         names.into_iter().chain(others).sum()
     }
 
-    fn add_qualifiers(&mut self, tokens: &[Token], is_only_defined: bool) {
-        for window in tokens.windows(3) {
-            let [qualifier, Token::Symbol(b'.'), _] = window else { continue };
-            let is_number = matches!(qualifier, Token::Word(word) if word.iter().all(u8::is_ascii_digit));
-            let Some(name) = qualifier.name().filter(|_| !is_number) else { continue };
-            self.outline.qualifiers.insert(name.to_vec());
-            if !is_only_defined {
-                self.outline.written_qualifiers.insert(name.to_vec());
-            }
+    /// `kind` is the kind of object that the statement defines, if any.
+    fn add_references(&mut self, tokens: &[Token], kind: Option<&Token>) {
+        let is_kind = |kinds: &str| kind.is_some_and(|kind| kind.is_any(kinds));
+        // The database of such a statement is recorded as one that the dump itself has.
+        if is_kind("database schema") {
+            return;
         }
+        let References { read, written, local_targets } = References::of(tokens);
+        let all = || read.union(&written).map(|name| name.to_vec());
+        self.outline.qualifiers.extend(all());
+        if is_kind("view") {
+            self.view_qualifiers.extend(all());
+        } else if is_kind(ROUTINES) {
+            self.outline.routine_qualifiers.extend(written.iter().map(|name| name.to_vec()));
+        } else {
+            self.outline.written_qualifiers.extend(all());
+        }
+        if is_kind(ROUTINES) || is_kind("trigger event") {
+            self.program_targets.extend(local_targets.into_iter().map(<[u8]>::to_ascii_lowercase));
+        }
+    }
+
+    /// Adds a statement if it changes the rows or switches the keys of an external table, and returns whether it does.
+    fn add_external_change(&mut self, verb: &Token, tokens: &[Token], position: &Range<u64>) -> bool {
+        let switches_keys = verb.is("alter") && tokens.last().is_some_and(|token| token.is("keys"));
+        if self.ignores_case || !(switches_keys || verb.is_any("insert replace update delete truncate")) {
+            return false;
+        }
+        let key = self.table_key(skip(tokens, MODIFIERS));
+        let table = key.and_then(|(key, _)| self.outline.tables.get_mut(&key)).filter(|table| table.is_external);
+        let Some(table) = table else { return false };
+        table.has_external_rows |= verb.is_any("insert replace");
+
+        // A dump can have one statement for each row, with only a line end between them.
+        let adjoins = |last: &&mut Range<u64>| position.start.saturating_sub(last.end) <= 1;
+        match self.outline.external_changes.last_mut().filter(adjoins) {
+            Some(last) => last.end = position.end,
+            None => self.outline.external_changes.push(position.clone()),
+        }
+        true
     }
 
     /// Adds a `CREATE`, `ALTER` or `DROP` of an object of this `kind`.
@@ -201,7 +256,10 @@ impl Builder {
         }
         let is_union = after_first(definition, "mrg_myisam").is_some();
         let has_uncounted_rows = !is_view && after_first(definition, "select").is_some();
-        self.outline.tables.insert(key, ClientTable { is_view: is_view || is_union, rows: 0, has_uncounted_rows });
+        let is_external = !is_view && has_external_engine(definition);
+        let table =
+            ClientTable { is_view: is_view || is_union, is_external, has_uncounted_rows, ..ClientTable::default() };
+        self.outline.tables.insert(key, table);
     }
 
     fn rename(&mut self, old: &TableKey, new_name: &[Token]) {
@@ -213,8 +271,6 @@ impl Builder {
     }
 
     fn add_other(&mut self, verb: &Token, tokens: &[Token], rows: u64) {
-        const MODIFIERS: &str = "or replace low_priority high_priority delayed ignore into from table";
-
         if verb.is("use")
             && let [name] | [name, Token::Symbol(b';')] = tokens
             && let Some(name) = name.name()
@@ -260,21 +316,72 @@ impl Builder {
         }
     }
 
-    /// Reads the name of the object that a statement changes. Also returns the tokens after it.
-    fn target<'t>(&mut self, tokens: &'t [Token]) -> Option<(TableKey, &'t [Token])> {
+    /// Reads the name at the start of `tokens`, as it is spelled. Also returns the tokens after it.
+    fn table_key<'t>(&self, tokens: &'t [Token]) -> Option<(TableKey, &'t [Token])> {
         let (database, name, rest) = match tokens {
-            [database, Token::Symbol(b'.'), name, rest @ ..] => (Some(database.name()?.to_vec()), name.name()?, rest),
-            [name, rest @ ..] => (self.database.clone(), name.name()?, rest),
+            [database, Token::Symbol(b'.'), name, rest @ ..] => (Some(database.name()?.to_vec()), name, rest),
+            [name, rest @ ..] => (self.database.clone(), name, rest),
             [] => return None,
         };
+        Some(((database, name.name()?.to_vec()), rest))
+    }
+
+    /// Reads the name of the object that a statement changes. Also returns the tokens after it.
+    fn target<'t>(&mut self, tokens: &'t [Token]) -> Option<(TableKey, &'t [Token])> {
+        let ((database, name), rest) = self.table_key(tokens)?;
         match &database {
             Some(database) => self.add_database(database, true),
             None => self.outline.uses_initial_database = true,
         }
-        self.subject.get_or_insert_with(|| name.to_vec());
-        let key = if self.ignores_case { (None, name.to_ascii_lowercase()) } else { (database, name.to_vec()) };
+        self.subject.get_or_insert_with(|| name.clone());
+        let key = if self.ignores_case { (None, name.to_ascii_lowercase()) } else { (database, name) };
         Some((key, rest))
     }
+}
+
+/// Whether the `definition` of a table has a storage engine that keeps the rows outside of the table's database.
+fn has_external_engine(definition: &[Token]) -> bool {
+    // The options follow the columns, whose defaults and constraints can compare any names.
+    let mut depth = 0_usize;
+    let is_outside_brackets = |token: &&Token| {
+        match token {
+            Token::Symbol(b'(') => depth = depth.saturating_add(1),
+            Token::Symbol(b')') => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        depth == 0
+    };
+    let words: Vec<&[u8]> = definition.iter().filter(is_outside_brackets).filter_map(Token::name).collect();
+    let is_among = |word: &[u8], list: &str| list.split(' ').any(|known| word.eq_ignore_ascii_case(known.as_bytes()));
+    let option = |names: &str| {
+        words
+            .windows(2)
+            .find_map(|pair| if let [name, value] = pair { is_among(name, names).then_some(*value) } else { None })
+    };
+
+    let Some(engine) = option("engine") else { return false };
+    if is_among(engine, "connect") {
+        let has_file_type = option("table_type").is_none_or(|kind| is_among(kind, CONNECT_FILE_TYPES));
+        return !has_file_type || option("file_name connection tabname srcdef http").is_some();
+    }
+    is_among(engine, EXTERNAL_ENGINES)
+}
+
+/// Whether the body of a routine prepares a statement that could name any database.
+fn runs_unknown_statement(body: &[Token]) -> bool {
+    let is_local = |source: &[Token]| match source {
+        [Token::Quoted(text)] | [Token::Quoted(text), Token::Symbol(b';'), ..] => {
+            let verb = Token::Word(text.iter().copied().take_while(u8::is_ascii_alphabetic).collect());
+            let is_complete = text.len() < MAX_TOKEN_BYTES;
+            is_complete && !text.contains(&b'.') && verb.is_any("select do insert replace update delete truncate")
+        }
+        _ => false,
+    };
+    (0..body.len()).filter_map(|start| body.get(start..)).any(|tokens| match tokens {
+        [execute, immediate, source @ ..] if execute.is("execute") && immediate.is("immediate") => !is_local(source),
+        [prepare, _, from, source @ ..] if prepare.is("prepare") && from.is("from") => !is_local(source),
+        _ => false,
+    })
 }
 
 /// Whether a statement would make the server a replica, or keep the restored rows from its replicas.

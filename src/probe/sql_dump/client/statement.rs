@@ -5,7 +5,7 @@ use std::ops::Range;
 /// This many tokens of a statement are kept. It is enough for a table with a thousand columns.
 const MAX_TOKENS: usize = 1 << 16;
 /// A name has up to 64 characters of three bytes.
-const MAX_TOKEN_BYTES: usize = 256;
+pub(super) const MAX_TOKEN_BYTES: usize = 256;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Token {

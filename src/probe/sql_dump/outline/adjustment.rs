@@ -1,5 +1,6 @@
 //! Recognises the statements that depend on the server into which a dump is restored.
 
+use super::TableName;
 use crate::sql_dump::tokens::{Token, after, after_first, after_optional};
 
 /// The reason why a restore cannot always run a statement as it is.
@@ -21,6 +22,13 @@ pub enum Adjustment {
     Connects(Vec<u8>),
     /// It fails unless this tablespace exists.
     NeedsTablespace(Vec<u8>),
+    /// It is only a semicolon. After a `COPY`, `psql` 15.20 and 18.6 take that for another `COPY`, and skip the rest of
+    /// their input as its rows.
+    Empty,
+    /// It creates this foreign table, whose rows are in another database or in a file.
+    CreatesForeignTable(TableName),
+    /// It loads rows into a foreign table. The position includes the rows, and further such statements after it.
+    LoadsForeignRows,
 }
 
 impl Adjustment {

@@ -78,6 +78,8 @@ pub struct DumpedDatabase {
     pub encoding: Option<String>,
     /// The tables that the dump creates or loads rows into. Foreign tables are left out.
     pub tables: BTreeMap<TableName, DumpedTable>,
+    /// The foreign tables that the dump creates, each with whether the dump has rows for it.
+    pub foreign_tables: BTreeMap<TableName, bool>,
     /// The number of large objects.
     pub large_objects: u64,
     /// Whether the dump creates an event trigger, which may add rows during the restore.

@@ -34,6 +34,9 @@ impl Default for OutlineReader {
 }
 
 impl OutlineReader {
+    /// `psql` also runs a last statement that has no semicolon, so the dump is read as if this text followed it.
+    pub const ENDING: &[u8] = b"\n;";
+
     /// Reads the next piece of the dump.
     pub fn update(&mut self, bytes: &[u8]) {
         self.statements.update(bytes, &mut |part, offset| self.builder.add_part(&part, offset));
@@ -41,8 +44,7 @@ impl OutlineReader {
 
     /// Ends the dump.
     pub fn finish(mut self) -> DumpOutline {
-        // `psql` also runs a last statement that has no semicolon.
-        self.update(b"\n;");
+        self.update(Self::ENDING);
         let mut outline = self.builder.outline;
         // Even an empty server has one role.
         outline.has_content |= outline.declared_roles.len() > 1 || !outline.created_roles.is_empty();
@@ -60,6 +62,10 @@ struct OutlineBuilder {
     schema: Option<Vec<u8>>,
     /// The table of the `COPY` whose rows are being read.
     copied_table: Option<TableName>,
+    /// The table whose rows the last comment has announced.
+    announced_table: Option<TableName>,
+    /// Whether the last adjustment is for the rows of a foreign table, and nothing but comments has followed it.
+    is_after_foreign_rows: bool,
     /// The offset after the last semicolon.
     statement_end: u64,
     /// The role of the last `SET SESSION AUTHORIZATION`.
@@ -79,10 +85,13 @@ impl OutlineBuilder {
         match part {
             DumpPart::Comment(text) => self.add_comment(text.trim_ascii()),
             DumpPart::Command(text) => {
+                self.is_after_foreign_rows = false;
                 let end = offset.saturating_add(to_u64(text.trim_ascii_end().len())).saturating_add(1);
                 self.add_command(text.trim_ascii(), offset..end);
             }
             DumpPart::Semicolon => self.statement_end = offset.saturating_add(1),
+            DumpPart::EmptyStatement => self.adjust(offset..offset.saturating_add(1), Adjustment::Empty),
+            DumpPart::EndOfRows if self.is_after_foreign_rows => self.extend_last_adjustment(offset),
             DumpPart::Tokens(tokens, rows) => self.add_statement(tokens, *rows, offset..self.statement_end),
             DumpPart::CopiedRows(rows) => {
                 if let Some(name) = self.copied_table.take() {
@@ -101,6 +110,8 @@ impl OutlineBuilder {
             versions.program = String::from_utf8_lossy(version).into_owned();
         } else if text == b"PostgreSQL database cluster dump" {
             self.outline.is_of_server = true;
+        } else if text.starts_with(b"Name: ") || text.starts_with(b"Data for Name: ") {
+            self.announced_table = announced_table(text);
         }
     }
 
@@ -117,7 +128,43 @@ impl OutlineBuilder {
 
     fn adjust(&mut self, position: Range<u64>, adjustment: Adjustment) {
         self.held_bytes = self.held_bytes.saturating_add(ADJUSTMENT_BYTES);
+        self.is_after_foreign_rows = adjustment == Adjustment::LoadsForeignRows;
         self.outline.adjustments.push((position, adjustment));
+    }
+
+    fn extend_last_adjustment(&mut self, end: u64) {
+        if let Some((position, _)) = self.outline.adjustments.last_mut() {
+            position.end = end;
+        }
+    }
+
+    /// Adds a statement if it loads rows into a foreign table, and returns whether it does.
+    fn add_foreign_rows(&mut self, tokens: &[Token], position: &Range<u64>) -> bool {
+        let Some(database) = self.outline.databases.get(&self.database) else { return false };
+        let target = after(tokens, "insert into").or_else(|| after(tokens, "copy"));
+        let target = target.filter(|_| !database.foreign_tables.is_empty()).and_then(|rest| self.table_name(rest));
+        let Some((mut name, _)) = target else { return false };
+        // With `--load-via-partition-root`, only the comment says to which partition the rows belong.
+        if database.tables.get(&name).is_some_and(|table| table.is_partitioned) {
+            name = self.announced_table.clone().unwrap_or(name);
+        }
+        let Some(has_rows) = self.current_database().foreign_tables.get_mut(&name) else { return false };
+        *has_rows = true;
+
+        if self.is_after_foreign_rows {
+            self.extend_last_adjustment(position.end);
+        } else {
+            self.adjust(position.clone(), Adjustment::LoadsForeignRows);
+        }
+        true
+    }
+
+    /// Adds the tokens after `CREATE FOREIGN TABLE`.
+    fn add_foreign_table(&mut self, tokens: &[Token], position: Range<u64>) {
+        let Some((name, _)) = self.table_name(after_optional(tokens, "if not exists")) else { return };
+        self.charge(true, name.schema.len());
+        self.current_database().foreign_tables.insert(name.clone(), false);
+        self.adjust(position, Adjustment::CreatesForeignTable(name));
     }
 
     fn add_content(&mut self) {
@@ -155,13 +202,19 @@ impl OutlineBuilder {
             self.is_in_function = after(tokens, "end").is_none();
             return;
         }
+        if self.add_foreign_rows(tokens, &position) {
+            return;
+        }
+        self.is_after_foreign_rows = false;
         if let Some(rest) = after(tokens, "insert into") {
             return self.add_insert(tokens, rest, rows);
         }
 
         self.add_words(tokens);
         let has_content = self.current_database().has_content;
-        if let Some(adjustment) = Adjustment::of(tokens, has_content) {
+        if let Some(rest) = after(tokens, "create foreign table") {
+            self.add_foreign_table(rest, position);
+        } else if let Some(adjustment) = Adjustment::of(tokens, has_content) {
             let is_cleaning = adjustment == Adjustment::Needless
                 && ["create role", "create tablespace"].iter().all(|keywords| after(tokens, keywords).is_none());
             let changes_nothing = is_cleaning || adjustment == Adjustment::CreatesPublicSchema;
@@ -326,6 +379,7 @@ impl OutlineBuilder {
         let parent = after(rest, "partition of").and_then(|rest| self.table_name(rest)).map(|(parent, _)| parent);
         let is_partitioned = after_first(rest, "partition by").is_some();
         let has_uncounted_rows = after(rest, "as").is_some();
+        self.current_database().foreign_tables.remove(&name);
         *self.table(name) = DumpedTable { is_created: true, is_partitioned, parent, rows: 0, has_uncounted_rows };
     }
 
@@ -396,6 +450,18 @@ impl OutlineBuilder {
 
 fn is_log_setting(name: &[u8]) -> bool {
     LOG_SETTINGS.iter().any(|setting| name.eq_ignore_ascii_case(setting.as_bytes()))
+}
+
+/// Reads a comment such as `Data for Name: orders; Type: TABLE DATA; Schema: public; Owner: app`.
+fn announced_table(comment: &[u8]) -> Option<TableName> {
+    let (table, rest) = split_around(comment.strip_prefix(b"Data for Name: ")?, b"; Type: TABLE DATA; Schema: ")?;
+    let (schema, _) = split_around(rest, b"; Owner:")?;
+    Some(TableName { schema: schema.to_vec(), table: table.to_vec() })
+}
+
+fn split_around<'t>(text: &'t [u8], separator: &[u8]) -> Option<(&'t [u8], &'t [u8])> {
+    let (before, rest) = text.split_at_checked(memchr::memmem::find(text, separator)?)?;
+    Some((before, rest.strip_prefix(separator)?))
 }
 
 /// Returns the database that the arguments of `\connect` name. They have one of three forms: `shop`, `"Shop"`, or
