@@ -6,26 +6,25 @@
 use std::fmt;
 
 use veritar_core::code::{self, Code};
-use veritar_core::shell_quoted;
+use veritar_core::{LayerFormat, Protection, shell_quoted};
+use veritar_history::PackagingLayer;
 use veritar_history::document::{ArchiveRecord, Layer, Overall};
 
 use super::download;
 
-/// Returns whether the archive is encrypted with a passphrase, which OpenPGP calls a string-to-key (`s2k`) setting.
+/// Returns whether the archive is encrypted with a passphrase.
 pub(super) fn needs_passphrase(archive: &ArchiveRecord) -> bool {
-    archive.layers.iter().any(|layer| layer.details.contains_key("s2k"))
+    archive.packaging().layers.iter().any(|layer| layer.protection.accepts_passphrase())
 }
 
 /// Returns whether a layer is encrypted only to public keys, so that no passphrase opens it.
 pub(super) fn needs_secret_key(archive: &ArchiveRecord) -> bool {
-    let is_for_public_keys_only =
-        |layer: &Layer| layer.details.contains_key("recipients") && !layer.details.contains_key("s2k");
-    archive.layers.iter().any(is_for_public_keys_only)
+    archive.packaging().layers.iter().any(|layer| layer.protection == Protection::Key)
 }
 
 /// Returns whether the secret key of the archive is an identity of age.
 pub(super) fn needs_age_identity(archive: &ArchiveRecord) -> bool {
-    archive.layers.iter().any(|layer| layer.format == "age" && layer.details.contains_key("recipients"))
+    archive.packaging().layers.iter().any(|layer| layer.format == LayerFormat::Age && layer.protection.accepts_key())
 }
 
 /// Returns whether veritar reads the archive only with `--allow-unauthenticated`. Such an archive is part of a restore
@@ -61,11 +60,10 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let options = decryption_options(archive);
     let veritar_cat = format!("veritar cat - {}", options.join(" "));
     let has_known_secrets = archive.opened_with.is_some() && !options.is_empty();
-    let decoders: Vec<&str> = if has_known_secrets || archive.layers.iter().any(is_unsupported_by_gpg) {
-        vec![&veritar_cat]
-    } else {
-        archive.layers.iter().filter_map(decoder).collect()
-    };
+    let packaging = archive.packaging();
+    let layers = packaging.layers.iter().zip(&archive.layers);
+    let standard: Option<Vec<&str>> = layers.map(|(layer, described)| decoder(*layer, described)).collect();
+    let decoders = standard.filter(|_| !has_known_secrets).unwrap_or_else(|| vec![&veritar_cat]);
     if archive.parts.len() > 1 {
         let parts: Vec<String> = download::local_parts(archive).iter().map(|part| shell_quoted(part)).collect();
         let join = format!("cat {}", parts.join(" "));
@@ -78,36 +76,40 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     }
 }
 
-/// Returns whether gpg 2.2 cannot decrypt a layer correctly. That has three possible reasons:
-///
-/// - The layer is encrypted with age. The program `age` is no substitute, because it cannot read a passphrase file.
-/// - The layer uses SEIPD v2, the encrypted packet of RFC 9580, which gpg does not support.
-/// - The content is marked as text (mode `t`), as in UCP backups before 2020. gpg then drops every carriage return.
-fn is_unsupported_by_gpg(layer: &Layer) -> bool {
-    let has = |name: &str, value: &str| layer.details.get(name).is_some_and(|known| known == value);
-    layer.format == "age" || has("packet", "SEIPD v2") || has("mode", "t")
+/// Returns the standard command that decodes a layer, or `None` if only veritar can do that.
+fn decoder(layer: PackagingLayer, described: &Layer) -> Option<&'static str> {
+    match layer.format {
+        LayerFormat::OpenPgp => gpg_command(layer.protection, described),
+        LayerFormat::Gzip | LayerFormat::Compress => Some("gzip -dc"),
+        LayerFormat::Zstd => Some("zstd -dc"),
+        LayerFormat::Xz => Some("xz -dc"),
+        LayerFormat::Bzip2 => Some("bzip2 -dc"),
+        LayerFormat::Lzip => Some("lzip -dc"),
+        LayerFormat::Lz4 => Some("lz4 -dc"),
+        // The program `age` cannot read a passphrase file, and `unzip` cannot read a pipe.
+        LayerFormat::Age | LayerFormat::Zip | LayerFormat::Unknown => None,
+    }
 }
 
-/// Returns the command that decodes a layer.
-fn decoder(layer: &Layer) -> Option<&'static str> {
-    let is_unprotected = layer.details.get("packet").is_some_and(|packet| packet == "SED");
-    let command = match &*layer.format {
-        // SED is the oldest encrypted packet, and has no integrity protection. gpg reports that as an error, unless it
-        // is given `--ignore-mdc-error`.
-        "openpgp" if is_unprotected && layer.details.contains_key("s2k") => {
-            "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --ignore-mdc-error --decrypt"
-        }
-        "openpgp" if layer.details.contains_key("s2k") => {
-            "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --decrypt"
-        }
-        "openpgp" => "gpg --decrypt",
-        "gzip" | "compress" => "gzip -dc",
-        "zstd" => "zstd -dc",
-        "xz" => "xz -dc",
-        "bzip2" => "bzip2 -dc",
-        "lzip" => "lzip -dc",
-        "lz4" => "lz4 -dc",
-        _ => return None,
+/// Returns the command that decrypts an OpenPGP layer, unless gpg 2.2 cannot do that correctly. That has two possible
+/// reasons:
+///
+/// - The layer uses SEIPD v2, the encrypted packet of RFC 9580, which gpg does not support.
+/// - The content is marked as text (mode `t`), as in UCP backups before 2020. gpg then drops every carriage return.
+fn gpg_command(protection: Protection, described: &Layer) -> Option<&'static str> {
+    let has = |name: &str, value: &str| described.details.get(name).is_some_and(|known| known == value);
+    if has("packet", "SEIPD v2") || has("mode", "t") {
+        return None;
+    }
+
+    // SED is the oldest encrypted packet, and has no integrity protection. gpg reports that as an error, unless it is
+    // given `--ignore-mdc-error`.
+    let command = if !protection.accepts_passphrase() {
+        "gpg --decrypt"
+    } else if has("packet", "SED") {
+        "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --ignore-mdc-error --decrypt"
+    } else {
+        "gpg --batch --pinentry-mode loopback --passphrase-file passphrase --decrypt"
     };
     Some(command)
 }

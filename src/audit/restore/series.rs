@@ -32,7 +32,7 @@ pub(crate) fn series_steps(
     let plan = Plan { archives, label, directory: format!("restored-{label}"), secret_options };
 
     let mut steps = vec![match archives {
-        [only] if format_of(only) == "folder" => plan.copy(only),
+        [only] if only.packaging().is_directory() => plan.copy(only),
         [only] => plan.extract(only),
         _ => plan.extract_chain(archives[0], &archives[1..]),
     }];
@@ -73,16 +73,7 @@ fn copy_sqlite_logs(archive: &ArchiveRecord, directory: &str) -> Option<String> 
     let has_log = archive.findings.iter().any(|finding| finding.code == code::SQLITE_LOG.id);
     let source = quoted_source(archive);
     let copy = format!("if test -e {source}\"$log\"; then cp {source}\"$log\" {directory}/; fi");
-    (has_log && format_of(archive) == "file").then(|| format!("for log in -wal -journal; do {copy}; done"))
-}
-
-/// Returns the format that holds the members: `tar`, `cpio`, `folder`, or `file` for a single dump.
-fn format_of(archive: &ArchiveRecord) -> &str {
-    archive.layers.last().map_or("", |layer| &layer.format)
-}
-
-fn is_encrypted(archive: &ArchiveRecord) -> bool {
-    archive::needs_passphrase(archive) || archive::needs_secret_key(archive)
+    (has_log && archive.packaging().is_single_file()).then(|| format!("for log in -wal -journal; do {copy}; done"))
 }
 
 fn quoted_source(archive: &ArchiveRecord) -> String {
@@ -101,7 +92,7 @@ impl Plan<'_> {
     /// Returns the options that open an archive, each after a space.
     fn options(&self, archive: &ArchiveRecord) -> String {
         let mut options = String::new();
-        if is_encrypted(archive) && !self.secret_options.is_empty() {
+        if archive.packaging().is_encrypted() && !self.secret_options.is_empty() {
             options = format!(" {}", self.secret_options);
         }
         if archive::is_unauthenticated(archive) {
@@ -134,7 +125,7 @@ impl Plan<'_> {
         }
 
         let commands = [command].into_iter().chain(copy_sqlite_logs(archive, directory)).collect();
-        let is_single_file = format_of(archive) == "file";
+        let is_single_file = archive.packaging().is_single_file();
         PlannedRestoreStep {
             action: format!("Extract the {} into a new directory", if is_single_file { "backup" } else { "files" }),
             needs: self.needs(),
@@ -179,7 +170,7 @@ impl Plan<'_> {
     /// Returns the dumps and databases that the new directory has after the first step.
     fn dumps(&self, archive: &ArchiveRecord) -> Vec<Dump> {
         let mut found = archive.all_databases();
-        if format_of(archive) == "file" {
+        if archive.packaging().is_single_file() {
             found.iter_mut().for_each(|database| database.member = Database::extracted_name(archive.file_name()));
         }
         // The script in a dump of the directory format is only for people to read.
@@ -188,7 +179,7 @@ impl Plan<'_> {
         found.retain(|database| scripts.iter().all(|script| script != Path::new(&database.member)));
         // `pg_dumpall` creates the roles that other dumps need, so it comes first.
         found.sort_by_key(|database| database.kind);
-        let is_whole_archive = |database: &Database| format_of(archive) == "file" || database.member.is_empty();
+        let is_whole_archive = |database: &Database| archive.packaging().is_single_file() || database.member.is_empty();
         let dump = |(database, number): (Database, usize)| {
             let stem =
                 if is_whole_archive(&database) { self.label } else { base_name_str(&database.member) }.to_owned();
@@ -229,7 +220,8 @@ impl Plan<'_> {
             needs.push(format!("the steps above cover only the first {} databases of a kind", Database::MAX_PER_KIND));
         }
 
-        let is_only_a_dump = format_of(archive) == "file" || dumps.iter().any(|dump| dump.database.member.is_empty());
+        let is_only_a_dump =
+            archive.packaging().is_single_file() || dumps.iter().any(|dump| dump.database.member.is_empty());
         // An incremental backup lacks the databases that have not changed.
         let warning = self.archives.iter().copied().any(has_sqlite).then_some(OLD_SQLITE_LOGS);
         let action = match (is_only_a_dump, dumps.is_empty()) {

@@ -123,8 +123,7 @@ struct Restorer<'r, 'c> {
 impl Restorer<'_, '_> {
     fn restore(&mut self, archive: VerifiedArchive<'_>) -> Result<(), Failure> {
         let (source, outcome) = (Source::Archive(archive), archive.outcome);
-        let is_single_file = outcome.layers.last().is_some_and(|layer| layer.format == "file");
-        if is_single_file {
+        if outcome.packaging().is_single_file() {
             return self.restore_file(&source, b"", &Place::default());
         }
 

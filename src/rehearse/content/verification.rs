@@ -1,7 +1,7 @@
 //! Selects the findings of the verification that matter for a rehearsal, although the archive has passed.
 
-use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
+use veritar_core::{Area, Finding};
 use veritar_verify::Outcome;
 
 /// Returns the warnings that qualify a successful restore, such as one about a dump that runs shell commands.
@@ -16,5 +16,5 @@ pub(super) fn warnings(outcome: &Outcome) -> impl Iterator<Item = Finding> {
 /// Whether a warning says nothing about the restored data. The extraction decides for itself about unusual members,
 /// such as devices and absolute paths.
 fn is_unrelated_to_data(warning: &Finding) -> bool {
-    *warning.code == code::RULE_NOT_ENCRYPTED || warning.code.id.starts_with("entry/")
+    *warning.code == code::RULE_NOT_ENCRYPTED || Area::of(warning.code) == Area::Entry
 }
