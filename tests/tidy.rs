@@ -191,6 +191,55 @@ fn files_environment_and_output_are_used_only_where_allowed() {
     }
 }
 
+/// Ways to start or find a program without declaring it, and the files in `tests/it` that may use them.
+const UNDECLARED_PROGRAMS: &[(&str, &[&str])] = &[
+    // `backup/run.rs` tests the library's own type of this name.
+    ("Command::new", &["support/launch.rs", "backup/run.rs"]),
+    ("Command as ", &[]),
+    ("unrestricted(", &["support/launch.rs", "support/programs.rs"]),
+    ("env_clear", &["support/launch.rs"]),
+    ("env_remove(\"PATH\")", &[]),
+    ("var(\"PATH\")", &["support/programs.rs"]),
+    ("var_os(\"PATH\")", &[]),
+    ("env!(\"PATH\")", &[]),
+    ("/usr/bin:", &[]),
+    (":/usr/", &["support/programs.rs", "rehearse/containers.rs"]),
+];
+
+/// The source files whose unit tests start a program. They only need `sh`, or are skipped without valgrind.
+const UNIT_TESTS_WITH_PROGRAMS: &[&str] =
+    &["backup/command/mod.rs", "cli/commands/backup/notify.rs", "io/sha256/mod.rs"];
+
+#[test]
+fn tests_start_only_declared_programs() {
+    let mut problems = String::new();
+    for directory in ["tests/it", "tests/testkit"] {
+        for file in rust_files(directory) {
+            for (number, line) in (1..).zip(file.text.lines()) {
+                for (text, allowed) in UNDECLARED_PROGRAMS {
+                    if line.contains(text) && !allowed.contains(&file.name.as_str()) {
+                        writeln!(problems, "{directory}/{}:{number} must not contain `{text}`", file.name).unwrap();
+                    }
+                }
+            }
+        }
+    }
+    assert!(problems.is_empty(), "{problems}Use `tool`, `wrapper` or `search_path` from tests/it/support.");
+}
+
+/// Unit tests and examples have no way to declare a program, so tests that need one belong in `tests/it`.
+#[test]
+fn unit_tests_and_examples_start_no_programs() {
+    let starts_program =
+        |line: &str| [".spawn()", ".output()", "process::Command"].iter().any(|call| line.contains(call));
+    for file in source_files().iter().filter(|file| !UNIT_TESTS_WITH_PROGRAMS.contains(&file.name.as_str())) {
+        let tests = file.text.lines().skip_while(|line| *line != "#[cfg(test)]");
+        let documentation = file.text.lines().filter(|line| line.trim_start().starts_with("//"));
+        let found = tests.chain(documentation).find(|line| starts_program(line));
+        assert_eq!(found, None, "{} starts a program; move the test to tests/it", file.name);
+    }
+}
+
 #[test]
 fn parsers_use_no_io_and_no_paths() {
     let parsers = [

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_verify::{Outcome, Verdict};
 
+use crate::support::launch::tool;
 use crate::support::{by_tier, corpus, pieces, program, verify_source, whole};
 use veritar_testkit::mangled::{crlf, frames, lines, random};
 use veritar_testkit::tarball::Tarball;
@@ -25,7 +26,7 @@ fn diagnose(bytes: &[u8]) -> BTreeSet<&'static str> {
 
 /// The output of `command` for `input`.
 fn pipe_through(command: &[&str], input: &[u8]) -> Vec<u8> {
-    let mut child = Command::new(command[0])
+    let mut child = tool(command[0])
         .args(&command[1..])
         .env("LC_ALL", "C")
         .stdin(Stdio::piped())
@@ -133,12 +134,8 @@ fn reported_repairs_restore_the_archive() {
 fn upload(arguments: &[&str]) -> Vec<u8> {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
-    let mut client = Command::new("curl")
-        .args(["--silent", "--noproxy", "*", "--max-time", "10"])
-        .args(arguments)
-        .arg(url)
-        .spawn()
-        .unwrap();
+    let mut client =
+        tool("curl").args(["--silent", "--noproxy", "*", "--max-time", "10"]).args(arguments).arg(url).spawn().unwrap();
     let (mut stream, _) = listener.accept().unwrap();
     let mut request = Vec::new();
     let mut buffer = [0; 4096];
@@ -184,8 +181,7 @@ fn text_between_members_is_named() {
     let good = Tarball::default().file("one", &random(700, 1)).file("two", &random(900, 2)).file("three", b"3").end();
     std::fs::write(folder.path().join("a.tar"), &good).unwrap();
     // dd writes its progress to standard error, which `2>&1` mixes into the archive.
-    let shell =
-        |script: &str| Command::new("sh").args(["-c", script]).current_dir(folder.path()).output().unwrap().stdout;
+    let shell = |script: &str| tool("sh").args(["-c", script]).current_dir(folder.path()).output().unwrap().stdout;
     let bars = [
         shell("dd if=a.tar of=/dev/null bs=512 status=progress 2>&1"),
         b"\r 1.20MiB 0:00:01 [1.19MiB/s] [====>      ] 25% ETA 0:00:03".to_vec(),
@@ -252,8 +248,7 @@ fn changes_by_common_programs_are_recognised() {
         std::fs::write(folder.path().join(format!("{index}.conf")), "key = value\n".repeat(100)).unwrap();
     }
     for format in ["--format=gnu", "--format=pax"] {
-        let made =
-            Command::new("tar").args([format, "--create", "--file", "-", "."]).current_dir(folder.path()).output();
+        let made = tool("tar").args([format, "--create", "--file", "-", "."]).current_dir(folder.path()).output();
         let good = made.unwrap().stdout;
         let mangled = pipe_through(&["sed", "s/$/\\r/"], &good);
         assert_eq!(diagnose(&mangled), BTreeSet::from(["mangled/newlines"]), "{format}");

@@ -1,13 +1,13 @@
 //! `--inside`: archives that are members of other archives.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_core::code;
 use veritar_io::Source;
 use veritar_verify::{Archive, Digests, Outcome, Verdict, verify, verify_inside};
 
 use crate::support::finding_codes;
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::members::add;
 use crate::support::{by_tier, options, pieces, program, secrets, whole};
 use veritar_testkit::extraction::{self, Spec};
@@ -250,7 +250,7 @@ fn commands_read_members_packed_by_gnu_tar() {
     let at = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     std::fs::write(at("backup.tar.gz"), gzip(&pack(&products::mke()))).unwrap();
     std::fs::write(at("zz-after"), random(2 << 20, 2)).unwrap();
-    let status = Command::new("tar")
+    let status = tool("tar")
         .args([
             "--create",
             "--gzip",

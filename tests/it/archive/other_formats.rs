@@ -2,7 +2,7 @@
 
 use veritar_verify::Verdict;
 
-use crate::support::{program, run_with_paths, verify_file};
+use crate::support::{programs, run_with_paths, verify_file};
 
 /// Program, arguments, and a part of the message. `OUT` stands for the file to write, `IN` for a tar and `DIR` for a
 /// folder.
@@ -40,7 +40,9 @@ fn other_formats_are_named() {
     std::fs::write(&input, veritar_testkit::products::pack(&veritar_testkit::products::dtr())).unwrap();
     let mut failures = Vec::new();
     for (index, (name, arguments, expected)) in WRITERS.iter().enumerate() {
-        if !program("other_formats_are_named", name) {
+        // bsdtar may start lzop instead of using its library.
+        let helpers: &[&str] = if arguments.contains("--lzop") { &["lzop"] } else { &[] };
+        if !programs("other_formats_are_named", &[&[*name], helpers].concat()) {
             continue;
         }
         let output = folder.path().join(format!("{index}.out"));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::support::launch::{VERITAR, run, wrapper};
+use crate::support::launch::{VERITAR, run, tool, wrapper};
 use crate::support::{by_tier, program};
 use veritar_testkit::mangled::random;
 use veritar_testkit::products::images::hex;
@@ -60,7 +60,7 @@ fn most_members_survive_damage_and_nothing_wrong_is_called_proved() {
     let cases = CASES.into_iter().filter(|case| program(test, case.program));
     for (index, Case { command, lost, .. }) in cases.enumerate() {
         let script = format!("chmod 700 .; chmod 600 passphrase; {} < tar > whole", command.replace("$GPG", gpg));
-        let status = std::process::Command::new("sh").args(["-c", &script]).current_dir(folder.path()).status();
+        let status = tool("sh").args(["-c", &script]).current_dir(folder.path()).status();
         assert!(status.unwrap().success(), "{script}");
         let whole = std::fs::read(at("whole")).unwrap();
         let (before, after) = whole.split_at(whole.len() / 2);
@@ -104,14 +104,7 @@ fn a_lost_beginning_costs_only_what_was_there() {
             continue;
         }
         let script = format!("{command} < tar | tail -c +2000 > damaged");
-        assert!(
-            std::process::Command::new("sh")
-                .args(["-c", &script])
-                .current_dir(folder.path())
-                .status()
-                .unwrap()
-                .success()
-        );
+        assert!(tool("sh").args(["-c", &script]).current_dir(folder.path()).status().unwrap().success());
         let (_, names, errors) = run(&["list", "--salvage", "--format", "names", &at("damaged")]);
         let found = names.lines().filter(|name| name.starts_with("srv/")).count();
         assert!(found + lost >= MEMBERS, "{command}: only {found} members were found\n{errors}");

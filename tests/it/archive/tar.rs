@@ -2,7 +2,6 @@
 
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::Path;
-use std::process::Command;
 
 use veritar_archive::tar::{AnomalyKind, Frame, Parser, Step};
 use veritar_archive::{MemberAction, Segment, Sink, WalkOptions, walk_tar};
@@ -10,6 +9,7 @@ use veritar_core::{Depth, Entry, Finding, Limits, code};
 use veritar_io::{BufferedSource, ReaderStream, Source};
 
 use crate::support::digest::sha256;
+use crate::support::launch::tool;
 use crate::support::rows::read;
 use crate::support::{corpora, corpus, pieces, program, whole};
 use veritar_testkit::depth::gnu_sparse;
@@ -55,7 +55,7 @@ fn reads_every_sparse_format_of_gnu_tar() {
         &["--format=pax", "--sparse-version=1.0"],
     ] {
         let archive = folder.path().join("archive.tar");
-        let mut command = Command::new("tar");
+        let mut command = tool("tar");
         command.arg("--create").arg("--sparse").args(options).arg("--file").arg(&archive).arg("-C").arg(folder.path());
         command.args(files.iter().map(|(name, ..)| name));
         assert!(command.status().unwrap().success());
@@ -108,7 +108,7 @@ fn incremental_archives_say_how_to_restore_them() {
     std::fs::create_dir(&data).unwrap();
     std::fs::write(data.join("old"), "old").unwrap();
     let run = |archive: &str| {
-        let mut command = Command::new("tar");
+        let mut command = tool("tar");
         command.arg("--create").arg("--file").arg(folder.path().join(archive)).arg("--listed-incremental");
         command.arg(folder.path().join("snapshot")).arg("-C").arg(folder.path()).arg("data").status().unwrap()
     };
@@ -130,7 +130,7 @@ fn incremental_archives_say_how_to_restore_them() {
         assert_eq!(exit, 0, "{shown}");
         assert!(shown.contains("info[tar/access-times]"), "{shown}");
         if program(TEST, "python3") {
-            let names = Command::new("python3").args(["-m", "tarfile", "-l", path]).output().unwrap().stdout;
+            let names = tool("python3").args(["-m", "tarfile", "-l", path]).output().unwrap().stdout;
             let names = String::from_utf8(names).unwrap();
             let is_numeric = |name: &str| name.split('/').next().unwrap().bytes().all(|byte| byte.is_ascii_digit());
             assert!(names.lines().count() > 1 && names.lines().all(is_numeric), "{names}");
@@ -152,7 +152,7 @@ fn incremental_archives_in_pax_format_are_reported_like_those_in_gnu_format() {
             cp first $format.snapshot; tar --format=$format -g $format.snapshot -cf $format.tar data
             mkdir -p $format/data; touch $format/data/deleted; tar -C $format -G -xf $format.tar; ls $format/data > $format.list
         done; cmp gnu.list posix.list";
-    let output = Command::new("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap();
+    let output = tool("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let [gnu, posix] = ["gnu.tar", "posix.tar"].map(|name| {
         let (_, outcome) = read(whole(&std::fs::read(folder.path().join(name)).unwrap()), false);
@@ -255,7 +255,7 @@ fn volumes_are_told_from_damage() {
     ] {
         let volumes = ["1.tar", "2.tar", "3.tar", "4.tar"].map(path);
         let next = format!("--new-volume-script=echo {}/$TAR_VOLUME.tar >&$TAR_FD", folder.path().display());
-        let mut command = Command::new("tar");
+        let mut command = tool("tar");
         command.args(["--create", "--multi-volume", "--tape-length=10", &format!("--format={format}"), &next]);
         command.args(label).args(["--file", &volumes[0], "-C"]).arg(folder.path()).args(["a", "b"]);
         assert!(command.status().unwrap().success());
@@ -266,7 +266,7 @@ fn volumes_are_told_from_damage() {
         let (exit, shown, _) = verify("2.tar");
         assert_eq!(exit, 3, "{format} {label:?}: {shown}");
         assert!(!shown.contains("tar/truncated"), "{shown}");
-        let mut list = Command::new("tar");
+        let mut list = tool("tar");
         list.args(["--list", "--multi-volume"]);
         for volume in volumes.iter().filter(|volume| Path::new(volume).exists()) {
             list.args(["--file", volume]);
@@ -277,7 +277,7 @@ fn volumes_are_told_from_damage() {
     }
     // An archive whose writer was killed between two records.
     let killed = "tar --create --file=- a b | head --bytes=20480 > killed.tar";
-    assert!(Command::new("sh").args(["-c", killed]).current_dir(folder.path()).status().unwrap().success());
+    assert!(tool("sh").args(["-c", killed]).current_dir(folder.path()).status().unwrap().success());
     let (exit, shown, _) = verify("killed.tar");
     assert!(exit == 1 && shown.contains("tar was interrupted"), "{shown}");
 }
@@ -300,7 +300,7 @@ fn names_that_no_file_system_restores_are_errors() {
             }
             let folder = tempfile::tempdir().unwrap();
             std::fs::write(folder.path().join("archive"), bytes).unwrap();
-            let extract = Command::new("tar").args(["-xf", "archive"]).current_dir(folder.path()).output().unwrap();
+            let extract = tool("tar").args(["-xf", "archive"]).current_dir(folder.path()).output().unwrap();
             assert_eq!(extract.status.success(), !is_error, "{path}");
             assert_eq!(folder.path().join(&path).is_file(), !is_error, "{path}");
         }

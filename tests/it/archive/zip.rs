@@ -1,13 +1,14 @@
 //! zip archives, compared with the programs that write and read them.
 
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar::{Archive, Verdict, VerifyOptions, verify};
 use veritar_io::Source;
 use veritar_testkit::products::{containers, databases};
 use veritar_verify::Outcome;
 
+use crate::support::launch::tool;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
 use crate::support::{by_tier, corpora, finding_codes, pieces, program, scratch, secrets, whole};
@@ -280,7 +281,7 @@ fn nothing_passes_that_unzip_rejects() {
             continue;
         }
         std::fs::write(&path, &bytes).unwrap();
-        let unzip = Command::new("unzip").arg("-tqq").arg(&path).stdin(Stdio::null()).output().unwrap();
+        let unzip = tool("unzip").arg("-tqq").arg(&path).stdin(Stdio::null()).output().unwrap();
         // The status 1 stands for a warning about a member that unzip extracts anyway.
         assert!(matches!(unzip.status.code(), Some(0 | 1)), "damage at {offset}: {unzip:?}");
     }

@@ -6,12 +6,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
 
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::{corpus, root};
 use veritar_testkit::products::{self, Member, dtr, images, swarm, ucp};
 use veritar_testkit::{encrypt, gzip};
@@ -677,7 +676,7 @@ fn records_of_named_archives_are_no_archives() {
         output.unwrap().status.code()
     };
     assert_eq!(run(&["verify", "swarm.tgz", "--quiet"]), Some(0));
-    let digest = Command::new("sha256sum").arg("swarm.tgz").current_dir(folder.path()).output().unwrap().stdout;
+    let digest = tool("sha256sum").arg("swarm.tgz").current_dir(folder.path()).output().unwrap().stdout;
     std::fs::write(folder.path().join("SHA256SUMS"), digest).unwrap();
     // As the shell expands `*`.
     for command in ["verify", "audit"] {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use veritar_core::hex;
 
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::{at, program, scratch};
 
 /// A line of the history, as `veritar rehearse` writes it.
@@ -90,7 +90,7 @@ fn evidence_states_the_rehearsal() {
     let archive = at("good/swarm.tgz");
     std::fs::write(path("history"), run("2026-11-20", "pass", Path::new(&archive))).unwrap();
     let key = ["genpkey", "-algorithm", "ed25519", "-out", &path("key")];
-    assert!(std::process::Command::new("openssl").args(key).status().unwrap().success());
+    assert!(tool("openssl").args(key).status().unwrap().success());
     let options = ["--at", "2026-11-21", "--parts", "swarm", "--format", "intoto"];
     let files = ["--rehearsals", &path("history"), "--sign-key", &path("key")];
     let output = veritar().args(["audit", &archive]).args(options).args(files).output().unwrap();

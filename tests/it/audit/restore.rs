@@ -2,16 +2,16 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use serde_json::Value;
 
 use crate::backup::swarm_live::objects;
 use crate::probe::{etcd_damage_live, etcd_snapshot, registry};
 use crate::support::engine::Engine;
-use crate::support::launch::{VERITAR, veritar, wrapper};
+use crate::support::launch::{VERITAR, tool, veritar, wrapper};
 use crate::support::ports::port;
-use crate::support::{corpus, executable, program, scratch};
+use crate::support::{corpus, executable, program, scratch, search_path, search_path_with};
 use veritar_testkit::openpgp::{Chunks, Message};
 use veritar_testkit::products::{self, Member, images, successors, ucp};
 
@@ -45,9 +45,7 @@ pub fn command<'a>(steps: &'a [Value], text: &str) -> &'a str {
 
 /// Runs lines as if they were pasted into a terminal, where bash replaces `!`. The programs in `folder/bin` come first.
 pub fn paste(folder: &Path, lines: &str) -> Output {
-    let mut path = folder.join("bin").into_os_string();
-    path.push(":");
-    path.push(std::env::var_os("PATH").unwrap());
+    let path = search_path_with(&folder.join("bin"));
     let mut bash = wrapper("bash")
         .args(["--norc", "-o", "history", "-o", "histexpand"])
         .env("PATH", path)
@@ -228,7 +226,7 @@ fn the_password_for_dtr_is_asked_and_appears_in_no_command() {
     let output = paste(folder.path(), &format!("{}\n{typed}", command(&steps, " restore")));
     let kept = |name: &str| fs::read(folder.path().join("kept").join(name)).unwrap();
     let text = |name: &str| String::from_utf8(kept(name)).unwrap();
-    let plain = Command::new("gzip").arg("-dc").arg(&archives[0]).output().unwrap().stdout;
+    let plain = tool("gzip").arg("-dc").arg(&archives[0]).output().unwrap().stdout;
     assert!(kept("input") == plain, "{}", String::from_utf8_lossy(&output.stderr));
     assert!(!text("arguments").contains("sesame"));
     for line in ["UCP_USERNAME=admin", "UCP_PASSWORD=open sesame", "DTR_EXTERNAL_URL=https://dtr.example"] {
@@ -284,7 +282,7 @@ pub fn install_programs(folder: &Path, engine: &Engine) {
         stop.display(),
         start.display()
     );
-    let paths = std::env::var_os("PATH").unwrap();
+    let paths = search_path();
     let docker = std::env::split_paths(&paths).map(|folder| folder.join("docker")).find(|path| path.is_file()).unwrap();
     // Of its own answers, only the restore of a product stays.
     let own = CLIENT.find("    'swarm init'").unwrap()..CLIENT.find("esac").unwrap();
@@ -416,9 +414,7 @@ fn real_engines_are_restored_with_the_printed_commands() {
 
 /// Runs `veritar restore` with these answers. Returns its exit code and what it printed.
 pub fn restore(folder: &Path, arguments: &[&str], answers: &str) -> (Option<i32>, String) {
-    let mut path = folder.join("bin").into_os_string();
-    path.push(":");
-    path.push(std::env::var_os("PATH").unwrap());
+    let path = search_path_with(&folder.join("bin"));
     let mut restore = veritar();
     restore.arg("restore").args(arguments).args(["--work-dir", "work"]).current_dir(folder);
     restore.env("PATH", path).env("KEPT", folder.join("kept")).env("GNUPGHOME", folder.join("gnupg"));
@@ -486,7 +482,7 @@ fn a_restore_asks_and_remembers() {
     let certificate = fs::read(restored.with_file_name("swarm-node.crt")).unwrap();
     fs::write(folder.join("node.crt"), certificate).unwrap();
     let subject = ["x509", "-noout", "-subject", "-nameopt", "multiline", "-in", "node.crt"];
-    let subject = Command::new("openssl").args(subject).current_dir(folder).output().unwrap().stdout;
+    let subject = tool("openssl").args(subject).current_dir(folder).output().unwrap().stdout;
     let subject = String::from_utf8(subject).unwrap();
     let node = subject.lines().find_map(|line| line.trim().strip_prefix("commonName")).unwrap();
     let node = node.trim_start_matches([' ', '=']);

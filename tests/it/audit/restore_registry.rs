@@ -2,11 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use crate::audit::restore::{NEW_ENGINE, command, restore, steps, workplace};
 use crate::probe::registry::{Registry, storage};
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::{executable, program};
 
 /// Connects curl to this registry instead of the default address.
@@ -29,7 +28,7 @@ fn a_registry_comes_back_to_its_own_folder() {
         let place = folder.join(place);
         fs::create_dir_all(&place).unwrap();
         fs::create_dir(folder.join("backups")).unwrap();
-        assert!(Command::new("cp").arg("-a").arg(original.join("docker")).arg(&place).status().unwrap().success());
+        assert!(tool("cp").arg("-a").arg(original.join("docker")).arg(&place).status().unwrap().success());
         let mut backup = veritar();
         backup.args([
             "backup",
@@ -60,7 +59,7 @@ fn a_registry_comes_back_to_its_own_folder() {
         listen_at_default_address(&registry, folder);
         let (code, log) = restore(folder, &["--yes"], "");
         assert!(code == Some(0) && log.contains("team/oci") && log.contains("lists/many"), "{log}");
-        let same = Command::new("diff").arg("-r").arg(original.join("docker")).arg(place.join("docker")).output();
+        let same = tool("diff").arg("-r").arg(original.join("docker")).arg(place.join("docker")).output();
         assert!(same.unwrap().status.success());
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::envelope::openpgp::signatures::{cert, generate, public};
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{run, send_signal, tool, veritar};
 use crate::support::{at, passphrase, scratch};
 
 /// Arguments of an audit of some archives of the corpus: good and damaged ones, with and without encryption.
@@ -141,7 +141,7 @@ fn a_list_of_checksums_changes_only_the_results_of_its_archives() {
     for name in ["one.tgz", "two.tgz"] {
         fs::copy(at("good/swarm.tgz"), folder.join(name)).unwrap();
     }
-    let sha256 = Command::new("sha256sum").arg(folder.join("one.tgz")).output().unwrap().stdout;
+    let sha256 = tool("sha256sum").arg(folder.join("one.tgz")).output().unwrap().stdout;
     let sha256 = String::from_utf8(sha256).unwrap()[..64].to_owned();
     let run_with = |lines: &[(&str, &str)]| {
         let list: String = lines.iter().map(|(digest, name)| format!("{digest}  {name}\n")).collect();
@@ -287,7 +287,7 @@ fn an_archive_that_ends_the_process_is_given_up() {
 
     // To be stopped in order is no attempt.
     let mut child = start(folder, results, "huge.tar", 1);
-    assert!(Command::new("kill").arg(child.id().to_string()).status().unwrap().success());
+    assert!(send_signal("TERM", child.id()));
     assert_eq!(child.wait().unwrap().code(), Some(143));
     assert_eq!(attempts(results, "huge.tar"), Some(0));
     for attempt in 1..=3 {

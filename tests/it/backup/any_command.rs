@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Output;
 
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::program;
 
 struct Folder(tempfile::TempDir);
@@ -25,8 +25,7 @@ impl Folder {
     }
 
     fn shell(&self, script: &str) {
-        let output =
-            std::process::Command::new("sh").args(["-e", "-c", script]).current_dir(self.0.path()).output().unwrap();
+        let output = tool("sh").args(["-e", "-c", script]).current_dir(self.0.path()).output().unwrap();
         assert!(output.status.success(), "{script}: {output:?}");
     }
 

@@ -7,9 +7,9 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use super::fixture::FakeProgram;
-use crate::support::launch::veritar;
+use crate::support::launch::{send_signal, tool, veritar};
 use crate::support::wait::wait_for_file;
-use crate::support::{corpus, program};
+use crate::support::{corpus, program, search_path_with};
 
 const PASSPHRASE: &str = "twelve or more, by all means";
 const PASSWORD: &str = "an administrator's password";
@@ -104,9 +104,7 @@ impl Machine {
     }
 
     fn command_with(&self, arguments: &[&str]) -> Command {
-        let mut path = std::ffi::OsString::from(self.docker.folder());
-        path.push(":");
-        path.push(std::env::var_os("PATH").unwrap());
+        let path = search_path_with(self.docker.folder());
         let mut command = veritar();
         command.arg("backup").args(arguments).current_dir(self.home.path()).env("PATH", path);
         command.env("HOME", self.home.path()).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -170,7 +168,7 @@ fn gpg_decrypts_a_ucp_backup() {
     let gnupg = machine.home.path().join("gnupg");
     fs::create_dir(&gnupg).unwrap();
     fs::set_permissions(&gnupg, fs::Permissions::from_mode(0o700)).unwrap();
-    let opened = Command::new("gpg")
+    let opened = tool("gpg")
         .arg("--homedir")
         .arg(&gnupg)
         .args(["--batch", "--quiet", "--pinentry-mode", "loopback", "--passphrase-file"])
@@ -315,8 +313,7 @@ fn a_signal_terminates_the_product_and_leaves_no_archive() {
         let machine = Machine::ucp(&["mirantis/ucp:3.4.5", "backup", "--no-passphrase"], &script);
         let child = machine.command(&["ucp", "--unencrypted"]).spawn().unwrap();
         wait_for_file(&machine.docker.folder().join("begun"));
-        let sent = Command::new("kill").args(["-s", signal, &child.id().to_string()]).status().unwrap();
-        assert!(sent.success());
+        assert!(send_signal(signal, child.id()));
         let (code, output) = machine.end(child);
         assert_eq!(code, expected, "{signal}: {output}");
         for name in machine.names() {

@@ -1,10 +1,9 @@
 //! `veritar backup command --path` deletes only what the command created, and reports what a crash left behind.
 
 use std::path::PathBuf;
-use std::process::Command;
 
-use crate::support::launch::{self, VERITAR, veritar};
-use crate::support::program;
+use crate::support::launch::{self, VERITAR, tool, veritar};
+use crate::support::programs;
 
 /// A directory with a target, and with data in `live/data` that existed before the run.
 struct Machine(tempfile::TempDir);
@@ -24,7 +23,7 @@ impl Machine {
     }
 
     fn shell(&self, script: &str) {
-        let output = Command::new("sh").args(["-ec", script]).current_dir(self.0.path()).output().unwrap();
+        let output = tool("sh").args(["-ec", script]).current_dir(self.0.path()).output().unwrap();
         assert!(output.status.success(), "{script}: {output:?}");
     }
 
@@ -114,8 +113,8 @@ fn data_that_may_have_been_moved_from_another_file_system_is_kept_without_an_arc
 const NAMESPACE: [&str; 2] = ["unshare", "-rm"];
 
 fn can_mount(test: &str) -> bool {
-    let is_allowed = || Command::new("env").args(NAMESPACE).arg("true").output().unwrap().status.success();
-    let can_mount = program(test, "unshare") && is_allowed();
+    let is_allowed = || tool("env").args(NAMESPACE).arg("true").output().unwrap().status.success();
+    let can_mount = programs(test, &["unshare", "mount"]) && is_allowed();
     if !can_mount {
         println!("skipped {test}: this user cannot mount");
     }

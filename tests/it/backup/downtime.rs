@@ -6,11 +6,11 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_backup::{BackupContext, Command, Product as _, Swarm, SwarmOptions};
+use veritar_backup::{BackupContext, Product as _, Swarm, SwarmOptions};
 
 use super::swarm::{Machine, NODE};
-use crate::support::launch::VERITAR;
 use crate::support::launch::text;
+use crate::support::launch::{VERITAR, library_command, tool};
 use crate::support::{executable, program};
 
 /// Checks that the backup is refused with `message` before the engine is stopped.
@@ -109,7 +109,7 @@ fn the_configuration_is_checked_with_the_options_of_the_engine() {
     let worker = machine.root().join("docker/swarm/worker");
     std::fs::create_dir_all(&worker).unwrap();
     // Like an engine, this process keeps the database locked. Its only option is 60.
-    let mut engine = std::process::Command::new("flock");
+    let mut engine = tool("flock");
     engine.arg("--no-fork").arg(worker.join("tasks.db")).args(["sh", "-c", "echo; exec sleep 60"]);
     let mut engine = engine.stdout(Stdio::piped()).spawn().unwrap();
     io::Read::read_exact(engine.stdout.as_mut().unwrap(), &mut [0]).unwrap();
@@ -298,12 +298,12 @@ fn the_engine_runs_again_before_the_target_is_written() {
         }
     }
     let machine = Machine::new();
-    let command = |name: &str| Command::new(machine.root().join("bin").join(name));
+    let command = |name: &str| library_command(machine.root().join("bin").join(name));
     let mut swarm = Swarm::new(SwarmOptions {
         docker: command("docker"),
         stop: command("stop"),
         start: command("start"),
-        restart_helper: Command::new(VERITAR).args(["backup", "restart-engine"]),
+        restart_helper: library_command(VERITAR).args(["backup", "restart-engine"]),
         ..SwarmOptions::default()
     });
     let context = BackupContext::new(Arc::default(), jiff::ZonedDateTime::now(), Arc::new(|_| {}));

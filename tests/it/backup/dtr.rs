@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::PathBuf;
 
-use veritar_backup::{BackupError, Command, Dtr, DtrOptions, UcpTrust};
+use veritar_backup::{BackupError, Dtr, DtrOptions, UcpTrust};
 use veritar_core::Secret;
 use veritar_verify::Verdict;
 
 use super::fixture::{FakeProgram, Fixture, error_text};
 use crate::support::corpus;
+use crate::support::launch::library_command;
 
 const REPLICA: &str = "5eb9459a7832";
 const OTHER: &str = "0123456789ab";
@@ -48,7 +49,7 @@ fn msr_node() -> FakeProgram {
 
 fn options(program: &FakeProgram) -> DtrOptions {
     DtrOptions {
-        docker: Command::new(program.path()),
+        docker: library_command(program.path()),
         image: None,
         version: None,
         replica: None,
@@ -122,7 +123,7 @@ fn options_are_passed_if_the_version_supports_them() {
     assert!(warnings.contains("certificate is not verified") && warnings.contains("database is stopped"), "{warnings}");
     // An earlier version rejects the option.
     let older = msr_node();
-    let given = DtrOptions { docker: Command::new(older.path()), ..given };
+    let given = DtrOptions { docker: library_command(older.path()), ..given };
     assert!(fixture.preview(&mut Dtr::new(given)).unwrap_err().contains("requires 2.9.18"));
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use veritar_backup::{ArchiveEncoding, BackupContext, BackupOptions, OnFailure, Retention};
 
-use crate::support::{executable, options};
+use crate::support::{executable, options, search_path};
 
 /// Creates a program in `directory`; `cases` are the branches of a shell `case` over its arguments.
 ///
@@ -15,8 +15,10 @@ use crate::support::{executable, options};
 pub fn fake_program(directory: &Path, name: &str, cases: &str) -> PathBuf {
     let path = directory.join(name);
     let here = directory.display();
+    // The library may start the script from the test process, whose `PATH` is not restricted.
+    let search_path = search_path();
     let text = format!(
-        "#!/bin/sh\nhere='{here}'\nprintf '%s\\n' \"$*\" >> \"$here/{name}.log\"\ntr '\\0' '\\n' < /proc/$$/cmdline >> \"$here/{name}.seen\"\n\
+        "#!/bin/sh\nPATH='{search_path}'\nhere='{here}'\nprintf '%s\\n' \"$*\" >> \"$here/{name}.log\"\ntr '\\0' '\\n' < /proc/$$/cmdline >> \"$here/{name}.seen\"\n\
          env >> \"$here/{name}.seen\"\ncase \"$*\" in\n{cases}\n*) echo \"{name}: not documented: $*\" >&2; exit 64;;\nesac\n"
     );
     executable(&path, &text);

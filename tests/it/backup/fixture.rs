@@ -13,14 +13,14 @@ use veritar_backup::{
 };
 use veritar_rule::built_in_rules;
 
-use crate::support::{executable, options, secrets};
+use crate::support::{executable, options, search_path, secrets};
 
 /// 2021-09-13 16:11:50 UTC.
 pub const NOW: i64 = 1_631_549_510;
 
 /// Starts as few processes as possible: hundreds of tests run it several times. `$all` has the arguments with `\x1f`
 /// between them.
-const SCRIPT: &str = "#!/bin/sh
+const SCRIPT: &str = "\
 here=${0%/*}
 cat /proc/$$/cmdline >> \"$here/seen\"
 echo >> \"$here/seen\"
@@ -44,7 +44,8 @@ impl FakeProgram {
     pub fn new(name: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(name);
-        executable(&path, SCRIPT);
+        // The library may start the script from the test process, whose `PATH` is not restricted.
+        executable(&path, &format!("#!/bin/sh\nPATH='{}'\n{SCRIPT}", search_path()));
         fs::write(folder.path().join("known"), "").unwrap();
         Self { folder, name, known: 0 }
     }

@@ -5,21 +5,21 @@ use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use veritar_backup::{
-    BackupContext, BackupError, BackupResult, Command as Run, ImageSource, Images, ImagesOptions, Inspection,
-    KubernetesCluster, PlannedStep, Product, ProductReport, back_up, preview,
+    BackupContext, BackupError, BackupResult, ImageSource, Images, ImagesOptions, Inspection, KubernetesCluster,
+    PlannedStep, Product, ProductReport, back_up, preview,
 };
 use veritar_core::{KnownSecrets, hex};
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
 use crate::probe::registry::{Layout, Registry, skopeo, storage};
-use crate::support::is_root;
-use crate::support::launch::{VERITAR, veritar, wrapper};
+use crate::support::launch::{VERITAR, library_command, tool, veritar, wrapper};
 use crate::support::{engine, program};
+use crate::support::{is_root, search_path_with};
 use veritar_testkit::products::images::{by_id, classic};
 use veritar_testkit::tarball::Tarball;
 
@@ -91,7 +91,11 @@ impl Setup {
     fn volume(&self, volume: Option<&str>, replica: Option<&str>) -> Images {
         let docker = self.path().join("docker");
         let owned = |text: Option<&str>| text.map(str::to_owned);
-        self.images(ImageSource::Volume { docker: Run::new(docker), volume: owned(volume), replica: owned(replica) })
+        self.images(ImageSource::Volume {
+            docker: library_command(docker),
+            volume: owned(volume),
+            replica: owned(replica),
+        })
     }
 
     fn directory(&self, path: PathBuf, volume: Option<&str>) -> Images {
@@ -123,26 +127,26 @@ fn fact<'a>(backup: &'a BackupResult, name: &str) -> &'a str {
 
 /// Lists the members with GNU tar.
 fn list_members(archive: &Path) -> Vec<String> {
-    let output = Command::new("tar").arg("-tf").arg(archive).output().unwrap();
+    let output = tool("tar").arg("-tf").arg(archive).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
 fn unpack(archive: &Path, into: &Path) {
     fs::create_dir_all(into).unwrap();
-    let status = Command::new("tar").arg("-xf").arg(archive).arg("-C").arg(into).status().unwrap();
+    let status = tool("tar").arg("-xf").arg(archive).arg("-C").arg(into).status().unwrap();
     assert!(status.success());
 }
 
 fn assert_same(one: &Path, other: &Path) {
-    let output = Command::new("diff").arg("-r").arg(one).arg(other).output().unwrap();
+    let output = tool("diff").arg("-r").arg(one).arg(other).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
 /// Repository and digest of all manifests in a storage.
 fn manifests(storage: &Path) -> BTreeSet<(String, String)> {
     let home = storage.join("docker/registry/v2/repositories");
-    let output = Command::new("find").arg(&home).args(["-path", "*/revisions/*/link"]).output().unwrap();
+    let output = tool("find").arg(&home).args(["-path", "*/revisions/*/link"]).output().unwrap();
     let found: BTreeSet<(String, String)> = String::from_utf8(output.stdout)
         .unwrap()
         .lines()
@@ -162,7 +166,7 @@ fn all_images_can_be_pulled_after_the_documented_restore() {
     let volume = format!("dtr-registry-{REPLICA}");
     let setup = Setup::new("other", &docker(&[&volume], Some(&volume)));
     fs::create_dir_all(setup.data(&volume)).unwrap();
-    let copied = Command::new("cp").arg("-a").arg(made.join("storage/docker")).arg(setup.data(&volume)).status();
+    let copied = tool("cp").arg("-a").arg(made.join("storage/docker")).arg(setup.data(&volume)).status();
     assert!(copied.unwrap().success());
 
     let backup = setup.back_up(setup.volume(None, None));
@@ -429,7 +433,7 @@ fn the_volume_of_a_claim_is_packed_if_it_is_accessible() {
     let images = || {
         let kubectl = setup.path().join("kubectl");
         let cluster =
-            KubernetesCluster { kubectl: Run::new(kubectl), context: None, namespace: Some("myns".to_owned()) };
+            KubernetesCluster { kubectl: library_command(kubectl), context: None, namespace: Some("myns".to_owned()) };
         setup.images(ImageSource::Claim { cluster, claim: "msr".to_owned() })
     };
     kubectl("/veritar/nowhere\\n\\n\\n\\n\\nnode-7\\n");
@@ -474,8 +478,7 @@ fn a_damaged_storage_is_not_published() {
 }
 
 fn blob(data: &Path) -> PathBuf {
-    let output =
-        Command::new("find").arg(data.join("docker/registry/v2/blobs")).args(["-name", "data"]).output().unwrap();
+    let output = tool("find").arg(data.join("docker/registry/v2/blobs")).args(["-name", "data"]).output().unwrap();
     String::from_utf8(output.stdout).unwrap().lines().max().unwrap().into()
 }
 
@@ -565,6 +568,9 @@ fn unreadable_directories_are_reported() {
         println!("skipped images::unreadable_directories_are_reported: only root can switch to another user");
         return;
     }
+    if !program("unreadable_directories_are_reported", "setpriv") {
+        return;
+    }
     let setup = Setup::new("v", "");
     let blob = blob(&setup.data("v"));
     fs::set_permissions(blob.parent().unwrap(), fs::Permissions::from_mode(0o700)).unwrap();
@@ -577,17 +583,14 @@ fn unreadable_directories_are_reported() {
         }
     }
     fs::set_permissions(setup.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let output = Command::new("setpriv")
+    let output = tool("setpriv")
         .args(["--reuid=65534", "--regid=65534", "--clear-groups"])
         .arg(&this)
         .args(["--exact", "backup::images::inspect_as_another_user", "--ignored", "--nocapture"])
         .env("VERITAR_TEST_IMAGES", setup.data("v"))
         .stderr(Stdio::null())
-        .output();
-    let Ok(output) = output else {
-        crate::support::report_missing_program("unreadable_directories_are_reported", "setpriv");
-        return;
-    };
+        .output()
+        .unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
     let folder = blob.parent().unwrap().display().to_string();
     let is_named =
@@ -609,9 +612,7 @@ fn inspect_as_another_user() {
 fn the_command_line_finds_docker_in_path() {
     let volume = format!("dtr-registry-{REPLICA}");
     let setup = Setup::new(&volume, &docker(&[&volume], Some(&volume)));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let path =
-        std::env::join_paths(std::iter::once(setup.path().to_owned()).chain(std::env::split_paths(&path))).unwrap();
+    let path = search_path_with(setup.path());
     let run = |to: &Path, args: &[&str]| {
         let mut command = veritar();
         command.env("PATH", &path).args(["backup", "images", "--unencrypted", "--to"]).arg(to).args(args);
@@ -706,7 +707,7 @@ fn the_volume_of_a_real_engine_is_backed_up_and_restored() {
     let setup = Setup::new("unused", "");
     let images = |volume: Option<&str>, replica: Option<&str>| {
         let socket = engine.host();
-        let docker = Run::new("docker").arg("-H").arg(socket);
+        let docker = library_command("docker").arg("-H").arg(socket);
         let owned = |text: Option<&str>| text.map(str::to_owned);
         setup.images(ImageSource::Volume { docker, volume: owned(volume), replica: owned(replica) })
     };
@@ -734,7 +735,7 @@ fn the_volume_of_a_real_engine_is_backed_up_and_restored() {
     assert_eq!(volumes, engine.root().join("data/volumes"));
 
     let before = tempfile::tempdir().unwrap();
-    let copied = Command::new("cp").arg("-a").arg(data.join("docker")).arg(before.path()).status();
+    let copied = tool("cp").arg("-a").arg(data.join("docker")).arg(before.path()).status();
     assert!(copied.unwrap().success());
     fs::remove_dir_all(data.join("docker")).unwrap();
     unpack(&published.archive, &volumes);

@@ -2,7 +2,7 @@
 
 use crate::support::random::Random;
 use crate::support::shell::Shell;
-use crate::support::{by_tier, is_nightly, program};
+use crate::support::{by_tier, is_nightly, programs};
 
 /// `back_up MACHINE` changes a file and backs up the machine's directory. A machine is a pair of namespaces.
 const FUNCTIONS: &str = r#"
@@ -20,7 +20,7 @@ const FUNCTIONS: &str = r#"
 
 /// Returns `None` if the test may not create namespaces. A nightly run requires them.
 fn two_machines() -> Option<Shell> {
-    if !program("joined_series", "jq") {
+    if !programs("joined_series", &["jq", "mount"]) {
         return None;
     }
     let shell =

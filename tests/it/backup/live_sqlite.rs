@@ -2,13 +2,13 @@
 
 use std::io::{BufRead as _, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use veritar_archive::{DatabaseLimits, PackError, PackOptions, pack};
 
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::{by_tier, program};
 
 /// Each transaction changes rows, their index entries and their sizes, and keeps the sum of `amount` at zero.
@@ -28,7 +28,7 @@ struct Writer {
 impl Writer {
     fn start(directory: &Path, journal_mode: &str) -> Self {
         std::fs::create_dir(directory.join("site")).unwrap();
-        let mut command = Command::new("sqlite3");
+        let mut command = tool("sqlite3");
         command.args(["-batch", "-bail", "-init", "/dev/null", "site/app.db"]).current_dir(directory);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
 
@@ -63,7 +63,7 @@ impl Drop for Writer {
 /// Checks a restored database with sqlite3, and returns the number of transactions in it.
 fn check_restored(database: &Path) -> u64 {
     let query = "pragma integrity_check; select sum(amount) from t; select transactions from counter";
-    let output = Command::new("sqlite3").args(["-init", "/dev/null"]).arg(database).arg(query).output().unwrap();
+    let output = tool("sqlite3").args(["-init", "/dev/null"]).arg(database).arg(query).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     text.strip_prefix("ok\n0\n").unwrap_or_else(|| panic!("{output:?}")).trim().parse().unwrap()
 }

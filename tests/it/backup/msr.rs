@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use veritar_backup::{
-    ArchiveEncoding, BackupError, BackupOptions, BackupResult, Command as Run, Encryption, KubernetesCluster, Msr,
-    MsrOptions, Product as _, VolumeSource, back_up, preview,
+    ArchiveEncoding, BackupError, BackupOptions, BackupResult, Encryption, KubernetesCluster, Msr, MsrOptions,
+    Product as _, VolumeSource, back_up, preview,
 };
 use veritar_core::{KnownSecrets, Secret};
 
 use super::fake_client::{backup_options, calls, context, fake_program, file_names};
-use crate::support::launch::veritar;
+use crate::support::launch::{library_command, send_signal, veritar};
 use crate::support::wait::wait_for;
-use crate::support::{passphrase, program};
+use crate::support::{passphrase, program, search_path_with};
 use veritar_testkit::products::{dtr, pack};
 
 const NAME: &str = "msr-3.1.5-mymsr-1631549510+0200.tar";
@@ -76,7 +76,7 @@ impl Setup {
     fn options(&self) -> MsrOptions {
         let kubectl = self.path().join("kubectl");
         let cluster =
-            KubernetesCluster { kubectl: Run::new(kubectl), context: None, namespace: Some("myns".to_owned()) };
+            KubernetesCluster { kubectl: library_command(kubectl), context: None, namespace: Some("myns".to_owned()) };
         MsrOptions { cluster, name: "mymsr".to_owned(), ..MsrOptions::default() }
     }
 
@@ -229,7 +229,7 @@ fn errors_of_kubectl_get_a_next_step() {
     }
     assert_eq!(calls(setup.path(), "kubectl"), [""; 0]);
     let mut options = setup.options();
-    options.cluster.kubectl = Run::new("veritar-no-such-kubectl");
+    options.cluster.kubectl = library_command(setup.path().join("veritar-no-such-kubectl"));
     let backup = setup.back_up(options);
     assert!(error_text(&backup).contains("program not found"), "{}", error_text(&backup));
 }
@@ -346,9 +346,7 @@ fn run(setup: &Setup, args: &[&str]) -> (i32, String, String) {
 
 fn command(setup: &Setup) -> std::process::Command {
     let mut command = veritar();
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let path = std::env::join_paths(std::iter::once(setup.path().to_owned()).chain(std::env::split_paths(&path)));
-    command.env("PATH", path.unwrap()).env("VERITAR_PASSPHRASE_FILE", passphrase());
+    command.env("PATH", search_path_with(setup.path())).env("VERITAR_PASSPHRASE_FILE", passphrase());
     command.args(["backup", "msr", "--installation", "mymsr", "--namespace", "myns", "--to"]).arg(setup.target());
     command
 }
@@ -404,8 +402,7 @@ fn a_signal_ends_kubectl() {
     let pid = setup.path().join("pid");
     let mut running = command(&setup).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     wait_for("kubectl starts", || !fs::read_to_string(&pid).unwrap_or_default().is_empty());
-    let kill = std::process::Command::new("kill").arg(running.id().to_string()).status().unwrap();
-    assert!(kill.success());
+    assert!(send_signal("TERM", running.id()));
     assert_eq!(running.wait().unwrap().code(), Some(143));
     let process = fs::read_to_string(pid).unwrap();
     assert!(!Path::new("/proc").join(process.trim()).exists(), "kubectl is still running");

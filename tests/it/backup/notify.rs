@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use veritar_io::tls_provider;
 use super::swarm::Machine;
 use super::ucp_api::fake_ucp::Identity;
 use crate::support::http::read_request;
-use crate::support::launch::text;
+use crate::support::launch::{send_signal, text};
 
 const UUID: &str = "5f1c2a7e-monitor";
 
@@ -279,7 +279,7 @@ fn a_cancelled_run_is_reported() {
     while machine.log() != ["stop"] && Instant::now() < until {
         std::thread::sleep(Duration::from_millis(20));
     }
-    assert!(Command::new("kill").args(["-TERM", &child.id().to_string()]).status().unwrap().success());
+    assert!(send_signal("TERM", child.id()));
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(143), "{}", text(&output));
     assert!(read(&machine, "variables").contains("VERITAR_EXIT_CODE=143\n"));

@@ -21,6 +21,7 @@ use veritar_core::{Attribute, EntryKind};
 use super::write::parsed;
 use crate::support::digest::sha256;
 use crate::support::is_root;
+use crate::support::launch::tool;
 use crate::support::rows::read;
 use crate::support::{program, whole};
 
@@ -217,12 +218,12 @@ fn check_restored(test: &str) {
     let archive = folder.path().join("archive.tar");
     fs::write(&archive, &bytes).unwrap();
     if program(test, "tar") {
-        let mut command = Command::new("tar");
+        let mut command = tool("tar");
         command.args(["--compare", "--xattrs", "--file"]).arg(&archive).arg("-C").arg(&root);
         assert_eq!(run(&mut command), "");
         let target = folder.path().join("restored by tar");
         fs::create_dir(&target).unwrap();
-        let mut command = Command::new("tar");
+        let mut command = tool("tar");
         command.args(["--extract", "--preserve-permissions", "--xattrs", "--xattrs-include=*", "--acls", "--file"]);
         let stderr = run(command.arg(&archive).arg("-C").arg(&target).env("TZ", "UTC"));
         assert!(stderr.lines().all(|line| line.contains("time stamp")), "{stderr}");
@@ -231,7 +232,7 @@ fn check_restored(test: &str) {
     if program(test, "bsdtar") {
         let target = folder.path().join("restored by bsdtar");
         fs::create_dir(&target).unwrap();
-        let mut command = Command::new("bsdtar");
+        let mut command = tool("bsdtar");
         command.args(["-x", "-p", "--xattrs", "--acls", "-f"]).arg(&archive).arg("-C").arg(&target);
         run(command.env("LC_ALL", "C.UTF-8"));
         // bsdtar restores fractions of a second before 1970 wrongly,

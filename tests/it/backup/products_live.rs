@@ -3,13 +3,14 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::support::archives::tar_directory;
 use crate::support::engine::Engine;
+use crate::support::launch::{send_signal, tool};
 use crate::support::ports::port;
-use crate::support::{corpus, launch, program, root};
+use crate::support::{corpus, launch, program, root, search_path};
 
 const SECRET: &str = "an administrator's passphrase";
 
@@ -38,12 +39,11 @@ pub fn import_image(engine: &Engine, folder: &Path, name: &str, slow: bool) -> O
         fs::create_dir_all(to.parent().unwrap()).unwrap();
         fs::copy(from, to).unwrap();
     };
-    for tool in ["sh", "cat", "sleep"] {
-        let found = std::env::split_paths(&std::env::var_os("PATH")?)
-            .map(|folder| folder.join(tool))
-            .find(|path| path.is_file())?;
-        put(&Path::new("/bin").join(tool), &found);
-        let libraries = Command::new("ldd").arg(&found).output().ok()?;
+    for name in ["sh", "cat", "sleep"] {
+        let found =
+            std::env::split_paths(&search_path()).map(|folder| folder.join(name)).find(|path| path.is_file())?;
+        put(&Path::new("/bin").join(name), &found);
+        let libraries = tool("ldd").arg(&found).output().ok()?;
         for word in String::from_utf8(libraries.stdout).ok()?.split_whitespace().filter(|word| word.starts_with('/')) {
             put(Path::new(word), Path::new(word));
         }
@@ -210,7 +210,7 @@ fn backups_run_in_real_containers() {
     while !is_there() {
         assert!(begun.elapsed() < Duration::from_secs(60), "no container was started");
     }
-    assert!(Command::new("kill").arg(child.id().to_string()).status().unwrap().success());
+    assert!(send_signal("TERM", child.id()));
     let (code, output) = finish(child);
     assert_eq!(code, Some(143), "{output}");
     assert!(output.contains("container stop ucp"), "{output}");

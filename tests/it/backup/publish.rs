@@ -4,7 +4,6 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +13,9 @@ use veritar_backup::{
 };
 use veritar_core::hex;
 use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
+
+use crate::support::launch::tool;
+use crate::support::program;
 
 pub const NAME: &str = "swarm-24.0.7-host-1700000000Z.tar";
 pub const LOCK: &str = ".veritar.lock";
@@ -104,8 +106,11 @@ pub struct Mounted(PathBuf);
 impl Mounted {
     /// `None`, with a message, if mounting is not permitted.
     pub fn new(test: &str, at: &Path, options: &str) -> Option<Self> {
+        if !program(test, "mount") {
+            return None;
+        }
         fs::create_dir_all(at).unwrap();
-        let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", options, "veritar-test"]).arg(at).output();
+        let mounted = tool("mount").args(["-t", "tmpfs", "-o", options, "veritar-test"]).arg(at).output();
         if mounted.is_ok_and(|output| output.status.success()) {
             return Some(Self(at.to_owned()));
         }
@@ -117,7 +122,7 @@ impl Mounted {
         // Processes that other tests start have the files here open until they run their program.
         let is_done = (0..200).any(|attempt| {
             std::thread::sleep(Duration::from_millis(if attempt == 0 { 0 } else { 50 }));
-            let done = Command::new("mount").args(["-o", &format!("remount,{options}")]).arg(&self.0).status();
+            let done = tool("mount").args(["-o", &format!("remount,{options}")]).arg(&self.0).status();
             done.unwrap().success()
         });
         assert!(is_done);
@@ -126,7 +131,7 @@ impl Mounted {
 
 impl Drop for Mounted {
     fn drop(&mut self) {
-        let _ = Command::new("umount").arg("-l").arg(&self.0).status();
+        let _ = tool("umount").arg("-l").arg(&self.0).status();
     }
 }
 

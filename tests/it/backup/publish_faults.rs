@@ -6,12 +6,12 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use veritar_backup::{PublishError, ReadBack, TargetDirectory};
 use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, NAME, content, names, receipt, run};
+use crate::support::launch::tool;
 use crate::support::{by_tier, is_nightly, program};
 
 /// The target folder for `a_run`, which does nothing without it.
@@ -88,7 +88,7 @@ struct Run {
 /// Runs `a_run` under strace with these injections.
 fn under_strace(target: &Path, injections: &[String]) -> Run {
     let log = tempfile::NamedTempFile::new().unwrap();
-    let mut strace = Command::new("strace");
+    let mut strace = tool("strace");
     strace.args(["-f", "-qq", "-y", "-s", "0", "-o"]).arg(log.path()).args(["-e", &format!("trace={CALLS}")]);
     for injection in injections {
         strace.args(["-e", &format!("inject={injection}")]);
@@ -208,7 +208,7 @@ fn run_again(target: &Path, after: &str) {
 fn a_second_process_reports_the_holder_of_the_lock() {
     let target = tempfile::tempdir().unwrap();
     let _folder = TargetDirectory::lock(target.path()).unwrap();
-    let mut second = Command::new(std::env::current_exe().unwrap());
+    let mut second = tool(std::env::current_exe().unwrap());
     second.args(["backup::publish_faults::a_run", "--exact", "--ignored", "--nocapture"]).env(TARGET, target.path());
     let output = String::from_utf8(second.output().unwrap().stdout).unwrap();
     assert!(output.contains(&format!("{LOCK} is locked by process {} on ", std::process::id())), "{output}");

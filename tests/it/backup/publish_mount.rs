@@ -8,7 +8,7 @@ use veritar_backup::check_mounted;
 use super::publish::Mounted;
 use super::swarm::Machine;
 use crate::support::launch::{VERITAR, wrapper};
-use crate::support::program;
+use crate::support::programs;
 
 /// The error for this folder and fstab.
 fn problem(folder: &Path, fstab: &Path, required: Option<&Path>) -> Option<String> {
@@ -69,7 +69,7 @@ fn a_folder_below_an_unmounted_mount_point_is_refused() {
 #[test]
 fn nothing_is_stopped_or_written_while_the_disk_is_not_mounted() {
     let test = "nothing_is_stopped_or_written_while_the_disk_is_not_mounted";
-    if !program(test, "unshare") {
+    if !programs(test, &["unshare", "mount"]) {
         return;
     }
     let machine = Machine::new();

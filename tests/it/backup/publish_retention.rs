@@ -7,6 +7,7 @@ use std::sync::Arc;
 use veritar_backup::{Expired, KeepReason, Pruner, Retention, TargetDirectory};
 
 use super::publish::{LOCK, manifest, names, prune, run, with_content};
+use crate::support::program;
 use crate::support::shell::Shell;
 
 const BYTES: &[u8] = b"an archive";
@@ -297,6 +298,9 @@ fn a_permanent_loss_warning_does_not_hide_a_new_one() {
 /// with that data remains.
 #[test]
 fn the_last_archive_before_a_database_became_empty_is_kept() {
+    if !program("the_last_archive_before_a_database_became_empty_is_kept", "sqlite3") {
+        return;
+    }
     let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet 2>&1";
     let count = |shell: &Shell| shell.ok("ls b/*.tar | wc -l").trim().to_owned();
     let setup =
@@ -347,6 +351,9 @@ fn an_inner_archive_without_data_gets_a_note() {
 /// with the data remains.
 #[test]
 fn the_last_archive_with_a_vanished_dump_is_kept() {
+    if !program("the_last_archive_with_a_vanished_dump_is_kept", "sqlite3") {
+        return;
+    }
     let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet 2>&1";
     let setup =
         "mkdir -m 700 b site; seq 30000 > site/data; sqlite3 full.db 'create table t(a); insert into t values(1)'";
@@ -363,6 +370,9 @@ fn the_last_archive_with_a_vanished_dump_is_kept() {
 
 #[test]
 fn the_last_dump_with_rows_is_kept_if_it_is_the_whole_archive() {
+    if !program("the_last_dump_with_rows_is_kept_if_it_is_the_whole_archive", "sqlite3") {
+        return;
+    }
     let back_up = "veritar backup command --name site --suffix sql --to b --unencrypted --keep-last 1 -- \
         sqlite3 shop.db .dump";
     let shell = Shell::new(
@@ -378,6 +388,9 @@ fn the_last_dump_with_rows_is_kept_if_it_is_the_whole_archive() {
 /// day, or collects them.
 #[test]
 fn dated_names_do_not_stop_deletion() {
+    if !program("dated_names_do_not_stop_deletion", "sqlite3") {
+        return;
+    }
     let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet";
     let setup = "mkdir -m 700 b site; sqlite3 :memory: 'create table t(a); insert into t values(1)' .dump > full.sql";
     for format in ["-%F", "%Y%m%d", "-%y%m%d", "_%F_%Hh%Mm.%A", "-%a", "-%d%b%Y", "-%b-%d-%Y", "-%s", "-%FT%H%M%S"] {
@@ -398,6 +411,9 @@ fn dated_names_do_not_stop_deletion() {
 /// diff compares each state with a copy of the source from that night.
 #[test]
 fn every_kept_incremental_backup_can_be_restored() {
+    if !program("every_kept_incremental_backup_can_be_restored", "sqlite3") {
+        return;
+    }
     const CHAIN_LENGTH: usize = 4;
     // The new directories come first, and cause more notes than a report lists.
     let change = "mkdir -p site/a$night/{1..150}; head -c 99999 /dev/urandom > site/z/file$night";
@@ -435,6 +451,9 @@ fn every_kept_incremental_backup_can_be_restored() {
 /// A receipt lists only the first databases. The one that loses its data comes after those.
 #[test]
 fn the_last_archive_before_an_unlisted_database_became_empty_is_kept() {
+    if !program("the_last_archive_before_an_unlisted_database_became_empty_is_kept", "sqlite3") {
+        return;
+    }
     let back_up = "veritar backup command --name site --to b --unencrypted --keep-last 1 --quiet -- \
         tar --sort=name -c site";
     let setup = "mkdir -m 700 b site; sqlite3 full.db 'create table t(a); insert into t values(1)'; \

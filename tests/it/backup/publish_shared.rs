@@ -3,13 +3,13 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
 
 use veritar_backup::{History, Retention, TargetDirectory};
 use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, manifest, names};
-use crate::support::program;
+use crate::support::launch::tool;
+use crate::support::programs;
 
 /// The target folder for `a_run_of_another_user`, which does nothing without it.
 const TARGET: &str = "VERITAR_TEST_SHARED";
@@ -50,7 +50,7 @@ fn files_of_other_users_do_not_block_a_run() {
             return;
         }
     }
-    let mut child = Command::new(std::env::current_exe().unwrap());
+    let mut child = tool(std::env::current_exe().unwrap());
     child.args(["backup::publish_shared::a_run_of_another_user", "--exact", "--ignored", "--nocapture"]);
     let Ok(output) = child.env(TARGET, target.path()).current_dir("/").uid(NOBODY).gid(NOBODY).output() else {
         println!("skipped {test}: another user cannot start this program");
@@ -74,11 +74,11 @@ fn leftovers_are_removed_from_a_file_server_that_changes_their_owner() {
     let test = "leftovers_are_removed_from_a_file_server_that_changes_their_owner";
     let disk = tempfile::tempdir().unwrap();
     let target = tempfile::tempdir().unwrap();
-    if !program(test, "bindfs") {
+    if !programs(test, &["bindfs", "mount"]) {
         return;
     }
     // As NFS does with `root_squash`: files that root creates belong to nobody.
-    let mut mount = Command::new("bindfs");
+    let mut mount = tool("bindfs");
     mount.arg(format!("--create-for-user={NOBODY}")).args([disk.path(), target.path()]);
     if !mount.status().unwrap().success() {
         println!("skipped {test}: bindfs cannot mount here");
@@ -92,7 +92,7 @@ fn leftovers_are_removed_from_a_file_server_that_changes_their_owner() {
     let owner = fs::metadata(&partial).unwrap().uid();
     let leftovers = TargetDirectory::lock(target.path()).map(|folder| folder.leftovers().to_vec());
     let left = names(target.path());
-    assert!(Command::new("umount").arg(target.path()).status().unwrap().success());
+    assert!(tool("umount").arg(target.path()).status().unwrap().success());
     let leftovers = leftovers.unwrap();
     assert_eq!((owner, leftovers.len(), leftovers[0].kept), (NOBODY, 1, None));
     assert_eq!(left, [LOCK]);

@@ -1,7 +1,7 @@
 //! Incidents that must not cost a good backup, played with the real program on real files.
 
-use crate::support::by_tier;
 use crate::support::shell::Shell;
+use crate::support::{by_tier, program};
 
 /// `backup` writes the series `app` into `to`. `archives` lists the archives there, the oldest first.
 const FUNCTIONS: &str = r#"
@@ -25,6 +25,9 @@ impl Site {
 
     /// A site whose scripts may use `unshare`, or `None` if the system forbids that.
     fn with_namespaces(test: &str) -> Option<Self> {
+        if !program(test, "mount") {
+            return None;
+        }
         let site = Self::new();
         let is_allowed = site.run("unshare -rmu mount -t tmpfs tmpfs to").0 == 0;
         if !is_allowed {

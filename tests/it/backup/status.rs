@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::swarm::Machine;
-use crate::support::launch::run;
+use crate::support::launch::{run, tool};
 use crate::support::program;
 
 const HOUR: i64 = 3600;
@@ -187,7 +187,7 @@ fn metrics_are_written_for_the_textfile_collector() {
 
     if program("metrics_are_written_for_the_textfile_collector", "promtool") {
         std::fs::write(&file, metrics).unwrap();
-        let mut check = std::process::Command::new("promtool");
+        let mut check = tool("promtool");
         let output = check.args(["check", "metrics"]).stdin(std::fs::File::open(&file).unwrap()).output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     }

@@ -4,10 +4,10 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use crate::support::launch::text;
 use crate::support::launch::{VERITAR, veritar, wrapper};
+use crate::support::launch::{text, tool};
 use crate::support::wait::wait_for;
-use crate::support::{by_tier, corpus, executable, is_nightly, program};
+use crate::support::{by_tier, corpus, executable, is_nightly, program, search_path_with};
 
 const PASSPHRASE: &str = "nine quiet herons";
 
@@ -46,7 +46,7 @@ impl Machine {
             std::fs::create_dir(root.join(folder)).unwrap();
         }
         let archive = corpus().join("good/swarm.tgz");
-        let mut unpack = Command::new("tar");
+        let mut unpack = tool("tar");
         unpack.arg("-xzf").arg(archive).arg("-C").arg(root.join("docker")).arg("--no-same-owner");
         assert!(unpack.status().unwrap().success());
         std::fs::write(root.join("passphrase"), format!("{PASSPHRASE}\n")).unwrap();
@@ -99,7 +99,7 @@ impl Machine {
     }
 
     fn path(&self) -> String {
-        format!("{}:{}", self.root().join("bin").display(), std::env::var("PATH").unwrap())
+        search_path_with(&self.root().join("bin"))
     }
 
     pub fn command(&self, more: &[&str]) -> Command {
@@ -183,7 +183,7 @@ fn a_good_backup_is_published_with_a_receipt() {
     assert_eq!(ran[stop + 1..stop + 3], ["start", "docker info --format '{{json .}}'"]);
     assert_eq!(receipt["ran"][stop + 1]["end"], "exit code 0");
     assert_eq!(receipt["report"]["archives"][0]["rules"][0]["id"], "swarm");
-    let sha256 = Command::new("sha256sum").arg(machine.target().join("a.tar.zst.gpg")).output().unwrap().stdout;
+    let sha256 = tool("sha256sum").arg(machine.target().join("a.tar.zst.gpg")).output().unwrap().stdout;
     assert_eq!(receipt["digests"]["sha256"], String::from_utf8(sha256).unwrap().split(' ').next().unwrap());
 }
 
@@ -206,7 +206,7 @@ fn the_default_name_has_product_version_host_and_time() {
     let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(printed["archive"], names[0]);
     // Members have the same paths as with the command in the manual.
-    let listed = Command::new("tar").arg("-tf").arg(machine.target().join(&names[0])).output().unwrap();
+    let listed = tool("tar").arg("-tf").arg(machine.target().join(&names[0])).output().unwrap();
     let first = String::from_utf8(listed.stdout).unwrap();
     let root = machine.root().join("docker/swarm");
     assert_eq!(first.lines().next().unwrap(), format!("{}/", root.to_str().unwrap().trim_start_matches('/')));

@@ -2,12 +2,11 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
 use super::swarm_live::{backup, names, objects};
 use crate::support::engine::Engine;
-use crate::support::launch::text;
 use crate::support::launch::veritar;
+use crate::support::launch::{text, tool};
 use crate::support::ports::port;
 use crate::support::program;
 
@@ -25,7 +24,7 @@ pub fn restore(archive: &Path, root: &Path, address: &str, unlock_key: Option<&s
         archive.display(),
         data.display(),
     );
-    assert!(Command::new("sh").arg("-c").arg(script).status().unwrap().success());
+    assert!(tool("sh").arg("-c").arg(script).status().unwrap().success());
     let swarm = data.join("swarm");
     std::fs::remove_file(swarm.join("docker-state.json")).unwrap();
     std::fs::remove_file(swarm.join("state.json")).unwrap();
@@ -36,7 +35,7 @@ pub fn restore(archive: &Path, root: &Path, address: &str, unlock_key: Option<&s
         let output = veritar().arg("unlock-swarm").arg(&swarm).arg("--unlock-key-file").arg(&file).output().unwrap();
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     }
-    let certificate = Command::new("openssl")
+    let certificate = tool("openssl")
         .args(["x509", "-noout", "-subject", "-nameopt", "multiline", "-in"])
         .arg(swarm.join("certificates/swarm-node.crt"))
         .output()

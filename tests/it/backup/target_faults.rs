@@ -1,16 +1,19 @@
 //! What `veritar backup swarm` leaves behind if the target is full or read-only, as `docs/reference/clusters.md` says.
 //! Each run has its own mount namespace, so these tests need root.
 
-use std::process::{Command, Output};
+use std::process::Output;
 
 use super::swarm::Machine;
-use crate::support::launch::text;
 use crate::support::launch::{VERITAR, wrapper};
+use crate::support::launch::{text, tool};
+use crate::support::program;
 
 /// Runs a backup with a small file system as its target, after `prepare`. `None` if this user cannot mount one.
 fn backup(test: &str, machine: &Machine, megabytes: u32, prepare: &str) -> Option<Output> {
-    let may_mount =
-        Command::new("unshare").args(["--mount", "true"]).output().is_ok_and(|output| output.status.success());
+    if !program(test, "mount") {
+        return None;
+    }
+    let may_mount = tool("unshare").args(["--mount", "true"]).output().is_ok_and(|output| output.status.success());
     if !may_mount {
         println!("skipped {test}: this user cannot mount");
         return None;

@@ -5,12 +5,13 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use veritar_backup::{BackupError, Command, ProductFormat, Ucp, UcpOptions};
+use veritar_backup::{BackupError, ProductFormat, Ucp, UcpOptions};
 use veritar_core::Secret;
 use veritar_verify::Verdict;
 
 use super::fixture::{FakeProgram, Fixture, NOW, error_text};
 use crate::support::corpus;
+use crate::support::launch::library_command;
 
 const SOCKET: &str = "/var/run/docker.sock:/var/run/docker.sock";
 const NAME: &str = "ucp-3.4.5-node_1-1631549510+0000.tar";
@@ -47,7 +48,7 @@ fn mke_node() -> FakeProgram {
 }
 
 fn options(program: &FakeProgram) -> UcpOptions {
-    UcpOptions { docker: Command::new(program.path()), ..UcpOptions::default() }
+    UcpOptions { docker: library_command(program.path()), ..UcpOptions::default() }
 }
 
 const RUN: [&str; 9] = ["container", "run", "--rm", "--log-driver", "none", "--name", "ucp", "-v", SOCKET];
@@ -353,7 +354,7 @@ fn preconditions_are_checked_before_anything_runs() {
         assert!(!docker.was_run("backup") && fixture.names().is_empty(), "{what}");
     }
     let (docker, fixture) = (FakeProgram::new("docker"), Fixture::new());
-    let missing = UcpOptions { docker: Command::new(docker.folder().join("none")), ..UcpOptions::default() };
+    let missing = UcpOptions { docker: library_command(docker.folder().join("none")), ..UcpOptions::default() };
     assert!(error_text(&fixture.back_up(&mut Ucp::new(missing))).contains("program not found"));
 }
 
@@ -503,8 +504,9 @@ fn a_timeout_ends_client_and_container() {
         docker.add_file("1.sh", listed.as_bytes());
         docker.on(&["container", "stop", "ucp"], stopping);
         docker.on(&["container", "rm", "--force", "--volumes", "ucp"], "exit 1");
-        let program =
-            Command::new(docker.path()).stall_timeout(Duration::from_secs(2)).grace_period(Duration::from_millis(500));
+        let program = library_command(docker.path())
+            .stall_timeout(Duration::from_secs(2))
+            .grace_period(Duration::from_millis(500));
         let backup = fixture.back_up(&mut Ucp::new(UcpOptions { docker: program, ..UcpOptions::default() }));
         assert!(error_text(&backup).contains(" 2 seconds"), "{}", error_text(&backup));
         assert!(docker.was_run("container stop ucp"), "{}", docker.command_lines());

@@ -14,7 +14,7 @@ use veritar_backup::{
 };
 use veritar_core::{KnownSecrets, Secret};
 
-use crate::support::launch::veritar;
+use crate::support::launch::{send_signal, tool, veritar};
 use crate::support::wait::wait_for;
 use crate::support::{by_tier, corpus, options, program};
 use fake_ucp::{FakeServer, Hook, ID, Identity, NODE, Reply, TOKEN, Ucp};
@@ -784,7 +784,7 @@ fn works_with_an_openssl_server() {
     let www = tempfile::tempdir().unwrap();
     let at = |name: &str| www.path().join(name);
     let openssl = |words: &str| {
-        let mut command = std::process::Command::new("openssl");
+        let mut command = tool("openssl");
         command.args(words.split_ascii_whitespace()).current_dir(www.path()).stdin(std::process::Stdio::null());
         command.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null());
         command
@@ -935,8 +935,7 @@ fn signal_reports_the_continuing_backup() {
     // Every user can read the command line.
     let seen = std::fs::read(format!("/proc/{}/cmdline", child.id())).unwrap();
     assert!(!String::from_utf8(seen).unwrap().contains(TOKEN));
-    let kill = std::process::Command::new("kill").args(["-TERM", &child.id().to_string()]).status().unwrap();
-    assert!(kill.success());
+    assert!(send_signal("TERM", child.id()));
     let output = child.wait_with_output().unwrap();
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!((output.status.code(), setup.archives()), (Some(143), Vec::new()), "{said}");

@@ -1,9 +1,7 @@
 //! The unit files of `packaging/systemd`, and the plan beside them.
 
-use std::process::Command;
-
 use super::swarm::Machine;
-use crate::support::launch::VERITAR;
+use crate::support::launch::{VERITAR, tool};
 use crate::support::{program, root};
 
 #[test]
@@ -12,7 +10,7 @@ fn systemd_accepts_the_units() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let mut verify = Command::new("systemd-analyze");
+    let mut verify = tool("systemd-analyze");
     verify.args(["verify", "--man=no"]);
     for name in ["veritar-backup.service", "veritar-backup.timer"] {
         let unit = std::fs::read_to_string(root().join("packaging/systemd").join(name)).unwrap();

@@ -9,6 +9,7 @@ use veritar_archive::tar::{Anomaly, AnomalyKind, EndMarker, Frame, Parser, Regio
 use veritar_core::{Attribute, Entry, EntryKind, Limits, Timestamp};
 
 use crate::support::digest::sha256;
+use crate::support::launch::tool;
 use crate::support::program;
 
 /// All fields of a member, and its content with holes as zeros.
@@ -408,7 +409,7 @@ fn python_reads_the_same_members() {
     }
     let folder = tempfile::tempdir().unwrap();
     let members = edges();
-    let read = output(Command::new("python3").arg("-c").arg(PYTHON).arg(stored(folder.path(), &members)));
+    let read = output(tool("python3").arg("-c").arg(PYTHON).arg(stored(folder.path(), &members)));
     let read: Vec<serde_json::Value> =
         String::from_utf8(read).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let expected: Vec<_> = members
@@ -455,7 +456,7 @@ fn gnu_tar_lists_the_same_members() {
     }
     let folder = tempfile::tempdir().unwrap();
     let members = edges();
-    let mut command = Command::new("tar");
+    let mut command = tool("tar");
     command.args([
         "--list",
         "--verbose",
@@ -537,7 +538,7 @@ fn bsdtar_reads_the_same_members() {
     let folder = tempfile::tempdir().unwrap();
     // libarchive loses bytes of a name that are invalid in the locale.
     let members: Vec<_> = edges().into_iter().filter(|(member, _)| std::str::from_utf8(&member.path).is_ok()).collect();
-    let mut command = Command::new("bsdtar");
+    let mut command = tool("bsdtar");
     command.args(["--create", "--file", "-", "--format=mtree", "--options=mtree:all,mtree:sha256,mtree:!indent"]);
     let mut archive = std::ffi::OsString::from("@");
     archive.push(stored(folder.path(), &members));

@@ -2,14 +2,14 @@
 
 use std::io::Write as _;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use veritar_core::code::ALL;
 use veritar_core::hex;
 
-use crate::support::launch::{exit_and_output, run, veritar};
+use crate::support::launch::{exit_and_output, run, tool, veritar};
 use crate::support::{at, passphrase, program, scratch};
 
 #[test]
@@ -305,7 +305,7 @@ fn standard_input_and_named_pipes_give_the_same_report() {
     }
     let folder = scratch();
     let pipe = folder.path().join("swarm-pipe.tgz");
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert!(tool("mkfifo").arg(&pipe).status().unwrap().success());
     let child = veritar().arg("verify").arg(&pipe).args(["--format", "json"]).stdout(Stdio::piped()).spawn().unwrap();
     let bytes = std::fs::read(at("kept/swarm-20.10.24.tgz")).unwrap();
     std::fs::OpenOptions::new().write(true).open(&pipe).unwrap().write_all(&bytes).unwrap();
@@ -353,7 +353,7 @@ fn json_report_has_the_documented_fields() {
         (Some("absent-by-design"), Some("swarm"))
     );
     if program("json_report_has_the_documented_fields", "sha256sum") {
-        let output = Command::new("sha256sum").arg(&archive).output().unwrap();
+        let output = tool("sha256sum").arg(&archive).output().unwrap();
         let digest = String::from_utf8(output.stdout).unwrap();
         assert!(digest.starts_with(archive_report["digests"]["sha256"].as_str().unwrap()));
     }
@@ -374,10 +374,10 @@ fn lists_agree_with_gnu_tar() {
     ] {
         let (code, names, error) = run(&["list", &at(archive), "--format", "names"]);
         assert_eq!(code, 0, "{archive}: {error}");
-        let tar = Command::new("tar").args(["-tf", &at(archive)]).output().unwrap();
+        let tar = tool("tar").args(["-tf", &at(archive)]).output().unwrap();
         assert_eq!(names, String::from_utf8(tar.stdout).unwrap(), "{archive}");
         let (_, verbose, _) = run(&["list", &at(archive)]);
-        let tar = Command::new("tar").args(["--utc", "-tvf", &at(archive)]).output().unwrap();
+        let tar = tool("tar").args(["--utc", "-tvf", &at(archive)]).output().unwrap();
         let squeeze = |text: &str| {
             text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect::<Vec<_>>()
         };
@@ -392,7 +392,7 @@ fn listed_digests_match_the_members() {
     }
     let archive = at("kept/registry-2.8.2.tar");
     let folder = scratch();
-    assert!(Command::new("tar").args(["-xf", &archive, "-C"]).arg(folder.path()).status().unwrap().success());
+    assert!(tool("tar").args(["-xf", &archive, "-C"]).arg(folder.path()).status().unwrap().success());
     let (code, lines, _) = run(&["list", &archive, "--format", "jsonl", "--hash", "sha256,blake3"]);
     assert_eq!(code, 0);
     let mut files = 0;

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use veritar_core::hex;
 
 use crate::backup::swarm::Machine;
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{run, tool, veritar};
 use crate::support::{at, by_tier, program, scratch};
 
 /// A folder with a good archive.
@@ -389,8 +389,7 @@ fn checksum_files_by_other_programs_are_read() {
             if name == "openssl" && path == &odd {
                 continue;
             }
-            let output =
-                std::process::Command::new(name).args(arguments).arg(file).current_dir(folder.folder.path()).output();
+            let output = tool(name).args(arguments).arg(file).current_dir(folder.folder.path()).output();
             folder.write("SHA256SUMS", output.unwrap().stdout);
             let (code, report) = verify(path, &[]);
             assert_eq!(code, 0, "{report}");

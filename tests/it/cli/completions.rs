@@ -4,12 +4,12 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use crate::support::launch::run;
-use crate::support::{executable, program, scratch};
+use crate::support::launch::{run, tool};
+use crate::support::{executable, program, scratch, search_path_with};
 
 /// What is typed after `veritar `, and the arguments that result.
 const TYPED: &[(&str, &str)] = &[
@@ -41,8 +41,8 @@ struct Terminal {
 
 impl Terminal {
     fn start(shell: &str, folder: &Path) -> Self {
-        let path = format!("{}:{}", folder.join("bin").display(), std::env::var("PATH").unwrap());
-        let mut child = Command::new("script")
+        let path = search_path_with(&folder.join("bin"));
+        let mut child = tool("script")
             .args(["--quiet", "--command", shell, "/dev/null"])
             .current_dir(folder.join("files"))
             .envs([("PATH", path.as_str()), ("TERM", "xterm"), ("HOME", folder.to_str().unwrap())])

@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::backup::swarm::Machine;
-use crate::support::launch::{VERITAR, wrapper};
+use crate::support::launch::{VERITAR, send_signal, wrapper};
 use crate::support::wait::wait_for_file;
 use crate::support::{corpus, program, scratch};
 
@@ -23,7 +23,7 @@ fn with_core_dumps(folder: &Path) -> Command {
 fn kill(mut child: Child, signal: &str) -> ExitStatus {
     let deadline = Instant::now() + Duration::from_secs(20);
     loop {
-        let _ = Command::new("kill").args(["-s", signal, &child.id().to_string()]).stderr(Stdio::null()).status();
+        send_signal(signal, child.id());
         std::thread::sleep(Duration::from_millis(20));
         if let Some(status) = child.try_wait().unwrap() {
             return status;

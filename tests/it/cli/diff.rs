@@ -6,18 +6,18 @@ use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
 use crate::backup::swarm::Machine;
-use crate::support::launch::{VERITAR, run, veritar, wrapper};
+use crate::support::launch::{VERITAR, run, tool, veritar, wrapper};
 use crate::support::{at, passphrase, program, scratch};
 use veritar_testkit::tarball::{Header, Tarball, octal};
 
 /// Runs a shell command in `folder`, and returns its output. `diff` ends with 1 where files differ.
 fn shell(folder: &Path, command: &str) -> String {
-    let output = Command::new("sh").args(["-c", command]).current_dir(folder).env("LC_ALL", "C").output().unwrap();
+    let output = tool("sh").args(["-c", command]).current_dir(folder).env("LC_ALL", "C").output().unwrap();
     assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }

@@ -367,6 +367,9 @@ fn unreadable_files_are_inconclusive_unless_there_is_a_fault() {
 
 #[test]
 fn other_file_systems_can_be_skipped() {
+    if !program("other_file_systems_can_be_skipped", "mount") {
+        return;
+    }
     let shell = Shell::new(APP);
     if shell.run("mkdir srv/app/mounted && unshare --mount mount -t tmpfs none srv/app/mounted").0 != 0 {
         return println!("skipped: this user cannot mount file systems");

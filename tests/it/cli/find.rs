@@ -2,17 +2,16 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 use veritar_core::hex;
 
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{run, tool, veritar};
 use crate::support::{at, passphrase, scratch};
 use veritar_testkit::tarball::Tarball;
 
 fn shell(folder: &Path, command: &str) -> String {
-    let output = Command::new("sh").args(["-c", command]).current_dir(folder).output().unwrap();
+    let output = tool("sh").args(["-c", command]).current_dir(folder).output().unwrap();
     String::from_utf8(output.stdout).unwrap()
 }
 

@@ -1,5 +1,6 @@
 //! `backup files` and `verify --require`. GNU tar is the oracle for what a backup contains.
 
+use crate::support::program;
 use crate::support::shell::Shell;
 
 const SITE: &str = "mkdir -p to site/{cache,app/cache,empty} other/site; : > site/blank
@@ -7,6 +8,9 @@ const SITE: &str = "mkdir -p to site/{cache,app/cache,empty} other/site; : > sit
 
 #[test]
 fn files_are_selected_as_tar_selects_them() {
+    if !program("files_are_selected_as_tar_selects_them", "zstd") {
+        return;
+    }
     for arguments in ["site orders.csv", "--exclude cache site", "--exclude '*.log' --exclude site/cache site other"] {
         Shell::new(SITE).ok(&format!(
             "veritar backup files {arguments} --to to --unencrypted -q; tar -df to/site-*-20??-??-??T*.tar.zst
@@ -17,6 +21,9 @@ fn files_are_selected_as_tar_selects_them() {
 
 #[test]
 fn retention_tells_directories_of_the_same_name_apart() {
+    if !program("retention_tells_directories_of_the_same_name_apart", "zstd") {
+        return;
+    }
     let out = Shell::new(SITE).ok("for path in other/site site site; do veritar backup files $path --to to --unencrypted --keep-last 1 > log; done
         for archive in to/*.zst; do tar -tf $archive | sed -n 1p; done");
     assert_eq!(out, "other/site/\nsite/\n");
@@ -50,6 +57,9 @@ fn a_required_pattern_needs_content() {
 
 #[test]
 fn an_emptied_path_does_not_replace_its_last_backup() {
+    if !program("an_emptied_path_does_not_replace_its_last_backup", "zstd") {
+        return;
+    }
     let shell = Shell::new(SITE);
     let backup = "veritar backup files site other/site --to to --unencrypted --keep-last 1";
     shell.ok(&format!("{backup}; rm other/site/e"));

@@ -3,11 +3,11 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{run, send_signal, tool, veritar};
 use crate::support::{at, scratch};
 use veritar_testkit::products::containers;
 
@@ -252,7 +252,7 @@ fn an_interrupted_run_says_what_it_knew() {
     copy(GOOD, folder.path(), (0..4).map(|number| format!("{number}.tar")));
     // Reading this one never ends.
     let pipe = folder.path().join("pipe");
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert!(tool("mkfifo").arg(&pipe).status().unwrap().success());
     let names = ["0.tar", "1.tar", "pipe", "2.tar", "3.tar"].map(|name| folder.path().join(name));
     for (signal, exit) in [("INT", 130), ("TERM", 143)] {
         for threads in ["1", "3"] {
@@ -266,7 +266,7 @@ fn an_interrupted_run_says_what_it_knew() {
                 out.read_line(&mut text).unwrap();
             }
             assert_eq!(text.matches("PASS").count(), 2, "{text}");
-            Command::new("kill").args(["-s", signal, &child.id().to_string()]).status().unwrap();
+            send_signal(signal, child.id());
             out.read_to_string(&mut text).unwrap();
             assert_eq!(child.wait().unwrap().code(), Some(exit), "{text}");
             let last = text.lines().last().unwrap();

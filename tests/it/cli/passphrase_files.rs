@@ -4,12 +4,11 @@
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use veritar_core::{Secret, SecretProvider};
 use veritar_verify::{Archive, VerifyOptions, verify};
 
-use crate::support::launch::{run, veritar};
+use crate::support::launch::{run, tool, veritar};
 use crate::support::{at, program, scratch};
 
 const PASSPHRASE: &str = "seven brave otters";
@@ -17,7 +16,7 @@ const PASSPHRASE: &str = "seven brave otters";
 /// Runs gpg with the passphrase in the first line of `file`.
 fn gpg(home: &Path, file: &Path, arguments: &[&str]) -> bool {
     std::fs::set_permissions(home, std::fs::Permissions::from_mode(0o700)).unwrap();
-    let mut gpg = Command::new("gpg");
+    let mut gpg = tool("gpg");
     gpg.arg("--homedir").arg(home).args([
         "--batch",
         "--quiet",
@@ -190,7 +189,7 @@ fn backups_refuse_them_until_they_are_converted() {
             std::fs::read_dir(&target).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
         assert!(files.all(|name| name.starts_with(".veritar-refused-")));
     }
-    assert!(Command::new("sed").args(["-i", "s/\\r$//", path]).status().unwrap().success());
+    assert!(tool("sed").args(["-i", "s/\\r$//", path]).status().unwrap().success());
     let (code, said) = back_up(folder.path(), "--passphrase-file", path);
     assert_eq!(code, 0, "{said}");
     if program("cli::passphrase_files::backups_refuse_them_until_they_are_converted", "gpg") {

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 
 use proptest::prelude::*;
@@ -16,7 +15,7 @@ use veritar_rule::{
 use veritar_verify::{Archive, Outcome, Verdict, verify, walk};
 
 use crate::rule::files::{Member, directory, entry, file};
-use crate::support::launch::run;
+use crate::support::launch::{run, tool};
 use crate::support::{at, by_tier, corpus, options, passphrase, program, scratch, secrets, whole};
 
 /// The archives of the corpus that pass.
@@ -257,7 +256,7 @@ fn databases_and_dumps_are_checked_by_drafts() {
     }
     let folder = scratch();
     let shell = |script: &str| {
-        let output = Command::new("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap();
+        let output = tool("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     };
     shell(

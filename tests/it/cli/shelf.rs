@@ -1,8 +1,8 @@
 //! `show`, and `list` and `find` for many archives. The files on disk are the oracle, through grep, find and stat.
 
-use crate::support::by_tier;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
+use crate::support::{by_tier, program, programs};
 
 /// Fills the directory `tree` with text files. Some have lines that are longer than a window of the search.
 fn tree(seed: u64) -> Shell {
@@ -21,6 +21,9 @@ fn tree(seed: u64) -> Shell {
 
 #[test]
 fn find_agrees_with_grep_and_the_checksum_programs() {
+    if !program("find_agrees_with_grep_and_the_checksum_programs", "jq") {
+        return;
+    }
     for seed in 0..by_tier(1, 30) {
         tree(seed).ok(r#"
             printf 'tea\nOrder 1\ngröße x\n' > tree/all; tar -czf inner.tgz tree; tar -cf outer.tar inner.tgz
@@ -46,6 +49,9 @@ fn find_says_what_it_did_not_search() {
 
 #[test]
 fn unauthenticated_content_is_never_shown() {
+    if !program("unauthenticated_content_is_never_shown", "gpg") {
+        return;
+    }
     let shell = Shell::new(
         r#"(echo hunter2; seq 999) > hunter2; seq 9999 > z; (umask 077; echo word > pass)
         tar -c hunter2 z | gpg -q --batch -c -z0 --s2k-count 65536 --no-autostart --passphrase-file pass > a.tar.gpg"#,
@@ -64,6 +70,9 @@ fn unauthenticated_content_is_never_shown() {
 
 #[test]
 fn show_agrees_with_the_sizes_on_disk() {
+    if !programs("show_agrees_with_the_sizes_on_disk", &["awk", "jq"]) {
+        return;
+    }
     for seed in 0..by_tier(1, 30) {
         tree(seed).ok(r#"
             find tree -type f | sort -t f -k 2 | tar -czf a.tgz -T -; veritar show a.tgz --format json > shown
@@ -114,6 +123,9 @@ fn csv_of_one_archive_has_the_other_times_on_request() {
 
 #[test]
 fn an_incremental_archive_removes_only_deleted_files() {
+    if !program("an_incremental_archive_removes_only_deleted_files", "jq") {
+        return;
+    }
     let shell = Shell::new("mkdir b d; for name in kept gone private; do echo $name > d/$name; done; chmod 644 d/*; sleep 0.1
         tar -g state -cf b/d-2020-01-01.tar d; sleep 0.1; rm d/gone; chmod 600 d/private; tar -g state -cf b/d-2020-01-02.tar d");
     let removed = shell.ok(r#"veritar find '*' b --format jsonl | jq -r 'select(.removed_in) | .path'"#);

@@ -2,7 +2,6 @@
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use aes::Aes128;
 use aes::cipher::block_padding::Pkcs7;
@@ -13,7 +12,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 
 use crate::probe::raft::{AUTOLOCK, UNLOCK_KEY, UNLOCKED, swarm_files};
 use crate::support::archives::tar_directory;
-use crate::support::launch::run;
+use crate::support::launch::{run, tool};
 use crate::support::program;
 use veritar_testkit::raft::{bytes, clear, number, sealed};
 
@@ -66,7 +65,7 @@ impl Restored {
 
 /// The output of openssl, which must succeed.
 fn openssl(arguments: &[&str]) -> String {
-    let output = Command::new("openssl").args(arguments).output().unwrap();
+    let output = tool("openssl").args(arguments).output().unwrap();
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }

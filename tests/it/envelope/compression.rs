@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_core::Limits;
 use veritar_core::code::{self, Severity};
@@ -11,6 +11,7 @@ use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_laye
 use veritar_io::Source;
 use veritar_verify::{Outcome, Verdict};
 
+use crate::support::launch::tool;
 use crate::support::{by_tier, corpora, corpus, pieces, program, secrets, whole};
 use veritar_testkit::products::{self, pack};
 
@@ -52,13 +53,8 @@ fn detail<'a>(report: &'a LayerReport, name: &str) -> &'a str {
 
 /// The output of a program for `input`; `None` if it fails.
 fn run(name: &str, arguments: &[&str], input: &[u8]) -> Option<Vec<u8>> {
-    let mut child = Command::new(name)
-        .args(arguments)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut child =
+        tool(name).args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let mut stdin = child.stdin.take().unwrap();
     let input = input.to_vec();
     // A program that fails does not read all of its input.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,6 +13,7 @@ use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_laye
 use veritar_io::{Chunk, MemorySource, Source};
 use veritar_verify::{ArchiveHasher, HashAlgorithms, hash_source};
 
+use crate::support::launch::tool;
 use crate::support::{by_tier, corpora, corpus, is_nightly, pieces, program, secrets, whole};
 use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
 use veritar_testkit::raft::varint;
@@ -252,8 +253,7 @@ fn limits_apply_inside_xz_blocks_on_all_threads() {
 }
 
 fn xz(arguments: &[&str], content: &[u8]) -> Vec<u8> {
-    let mut child =
-        Command::new("xz").arg("-c").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut child = tool("xz").arg("-c").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let (mut stdin, content) = (child.stdin.take().unwrap(), content.to_vec());
     let writer = std::thread::spawn(move || stdin.write_all(&content).unwrap());
     let output = child.wait_with_output().unwrap();

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
-use std::process::Command;
 
 use veritar_core::code::Severity;
 use veritar_core::{KnownSecrets, Limits};
@@ -11,6 +10,7 @@ use veritar_rule::RuleSelection;
 use veritar_verify::{Archive, verify};
 
 use super::{codes, run_probe};
+use crate::support::launch::tool;
 use crate::support::{by_tier, corpus, options, program, whole};
 use veritar_testkit::products::{self, pack};
 use veritar_testkit::tarball::Tarball;
@@ -94,7 +94,7 @@ fn agrees_with_gnu_tar() {
         return;
     }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/parts/auth-store.tar.gz");
-    let listed = Command::new("tar").args(["--list", "--file", file]).output().unwrap();
+    let listed = tool("tar").args(["--list", "--file", file]).output().unwrap();
     let listed = String::from_utf8(listed.stdout).unwrap();
     assert_eq!(fact(&result, "entries"), Some(&*listed.lines().count().to_string()));
     let paths: Vec<&str> = listed.lines().collect();

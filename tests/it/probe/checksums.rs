@@ -2,7 +2,6 @@
 //! lists.
 
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 
 use veritar_core::code::Severity;
@@ -13,6 +12,7 @@ use veritar_verify::{Archive, Outcome, verify};
 
 use super::{codes, fact, run_probe};
 use crate::support::findings::warnings_and_errors;
+use crate::support::launch::tool;
 use crate::support::{by_tier, options, program, whole};
 use veritar_testkit::tarball::{Header, Tarball};
 
@@ -40,8 +40,7 @@ fn problems(outcome: &Outcome) -> Vec<&'static str> {
 
 /// Packs `names` of a folder in this order.
 fn tar(folder: &Path, names: &[&str]) -> Vec<u8> {
-    let output =
-        Command::new("tar").arg("-C").arg(folder).args(["-cf", "-", "--no-recursion", "--"]).args(names).output();
+    let output = tool("tar").arg("-C").arg(folder).args(["-cf", "-", "--no-recursion", "--"]).args(names).output();
     let output = output.unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     output.stdout
@@ -80,7 +79,7 @@ fn lists_of_other_programs_agree_with_their_files() {
             std::fs::write(folder.path().join(file), vec![b'x'; index * 5_000]).unwrap();
         }
         let mut words = command.split(' ');
-        let mut program = Command::new(words.next().unwrap());
+        let mut program = tool(words.next().unwrap());
         program.args(words).current_dir(folder.path().join("sub"));
         let output = program.args(files.iter().map(|file| &file[4..])).output().unwrap();
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));

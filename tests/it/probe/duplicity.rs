@@ -3,7 +3,7 @@
 use veritar_verify::Verdict;
 
 use crate::support::members::{each, put, verify};
-use crate::support::program;
+use crate::support::programs;
 use crate::support::shell::Shell;
 use veritar_testkit::products::duplicity::{FIRST_INCREMENT, FULL, chain, set, volume};
 use veritar_testkit::products::pack;
@@ -103,7 +103,7 @@ fn a_directory_with_only_manifests_fails() {
 #[test]
 #[ignore = "nightly: runs duplicity about forty times"]
 fn chains_pass_if_duplicity_restores_them() {
-    if !program("chains_pass_if_duplicity_restores_them", "duplicity") {
+    if !programs("chains_pass_if_duplicity_restores_them", &["duplicity", "sqlite3"]) {
         return;
     }
     for (options, secret) in [

@@ -4,16 +4,15 @@
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use veritar_core::code::Severity;
 use veritar_verify::Verdict;
 
 use super::etcd_snapshot::{Server, etcdctl, probe_once, with_digest};
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::members::{add, put, verify};
-use crate::support::{by_tier, program, used_bytes};
+use crate::support::{by_tier, program, used_bytes, with_programs};
 use veritar_testkit::bbolt::{Element, PAGE, branch, inline_bucket, leaf, pair};
 use veritar_testkit::products::{self, Member, containers};
 
@@ -225,7 +224,7 @@ fn folders_of_a_running_etcd_fail() {
             let to = folder.path().join(name).join("member").join(part);
             fs::create_dir_all(to.parent().unwrap()).unwrap();
             let from = folder.path().join("data/member").join(part);
-            assert!(Command::new("cp").arg("-r").args([from, to]).status().unwrap().success());
+            assert!(tool("cp").arg("-r").args([from, to]).status().unwrap().success());
         }
     };
     let verdict = |name: &str| {
@@ -316,8 +315,8 @@ fn busy_snapshots(server: &Server, name: &str) -> Vec<u8> {
         }
     };
     std::thread::scope(|scope| {
-        scope.spawn(write);
-        scope.spawn(write);
+        scope.spawn(with_programs(write));
+        scope.spawn(with_programs(write));
         let mut last = Vec::new();
         for index in 0..by_tier(4, 12) {
             if index % 4 == 3 {
@@ -388,7 +387,7 @@ fn data_directory_without_its_log_is_a_failure() {
     for (name, change, works) in cases {
         let copy = folder.path().join(name);
         fs::create_dir(&copy).unwrap();
-        let mut cp = Command::new("cp");
+        let mut cp = tool("cp");
         cp.args(["-a", "--sparse=always"]).arg(folder.path().join("data")).arg(copy.join("data"));
         assert!(cp.status().unwrap().success());
         change(&copy.join("data"));

@@ -10,6 +10,7 @@ use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
+use crate::support::launch::tool;
 use crate::support::{by_tier, is_nightly, program, root};
 use veritar_testkit::bbolt::{Element, PAGE, branch, bucket, database, freelist, inline_bucket, leaf, pair, sample};
 
@@ -234,7 +235,7 @@ impl Server {
     pub fn try_start(folder: &Path, arguments: &[&str]) -> Option<Self> {
         let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", crate::support::ports::port()));
         let log = std::fs::File::create(folder.join("log")).unwrap();
-        let child = Command::new("etcd")
+        let child = tool("etcd")
             .args(["--name", "one", "--max-txn-ops", "5000", "--data-dir"])
             .arg(folder.join("data"))
             .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
@@ -305,7 +306,7 @@ impl Server {
 }
 
 pub fn etcdctl() -> Command {
-    let mut command = Command::new("etcdctl");
+    let mut command = tool("etcdctl");
     command.env("ETCDCTL_API", "3");
     command
 }
@@ -429,7 +430,7 @@ fn snapshots_that_etcdctl_rejects_are_damaged() {
     let is_accepted = |bytes: &[u8]| {
         std::fs::write(&path, bytes).unwrap();
         let bounded = "ulimit -v 2000000; exec timeout -s KILL 5 etcdctl snapshot status \"$0\"";
-        let mut command = Command::new("sh");
+        let mut command = tool("sh");
         command.args(["-c", bounded]).arg(&path).env("ETCDCTL_API", "3").output().unwrap().status.success()
     };
     assert!(is_accepted(&good));

@@ -1,12 +1,13 @@
 //! Bundles by `git bundle create`. `git clone` decides which are good.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use veritar_core::code::Severity;
 use veritar_probe::{ProbeResult, ProbeSettings};
 
 use super::{codes, fact, run_probe};
+use crate::support::launch::tool;
 use crate::support::program;
 use veritar_testkit::products::containers::git_bundle;
 
@@ -26,7 +27,7 @@ const REPOSITORY: &str = "
     git tag old-file first:numbers";
 
 fn shell(folder: &Path, script: &str, argument: &str) -> Output {
-    let mut command = Command::new("sh");
+    let mut command = tool("sh");
     command.args(["-e", "-c", script, "sh", argument]).current_dir(folder);
     for (name, value) in [("NAME", "Example"), ("EMAIL", "example@example.org"), ("DATE", "1631549510 +0000")] {
         command.env(format!("GIT_AUTHOR_{name}"), value).env(format!("GIT_COMMITTER_{name}"), value);

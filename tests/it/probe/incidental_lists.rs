@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::support::by_tier;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
+use crate::support::{by_tier, program};
 
 /// Commands that write a list for the files in `data`, each with the command that checks the list.
 const LISTS: [(&str, &str); 6] = [
@@ -125,6 +125,9 @@ fn a_changed_file_fails_if_its_list_is_newer_and_names_most_files() {
 /// Snapshots share unchanged files as hard links, and that includes their lists.
 #[test]
 fn changed_files_in_linked_snapshots_are_those_that_sha256sum_rejects() {
+    if !program("changed_files_in_linked_snapshots_are_those_that_sha256sum_rejects", "bsdtar") {
+        return;
+    }
     const LISTS: [&str; 5] = [
         "cd snapshots/1; sha256sum file* > SHA256SUMS",
         "cd snapshots; for file in 1/file*; do sha256sum $file > $file.sha256; done",

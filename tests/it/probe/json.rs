@@ -1,12 +1,13 @@
 //! The probe `json`, compared with Python's parser and the examples of RFC 6901.
 
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_core::Limits;
 use veritar_probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, run_probe};
+use crate::support::launch::tool;
 use crate::support::program;
 
 fn settings(of: &[(&str, &[&str])]) -> ProbeSettings {
@@ -118,8 +119,7 @@ fn agrees_with_python() {
     let documents = documents();
     let lines: Vec<String> =
         documents.iter().map(|bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>()).collect();
-    let mut child =
-        Command::new("python3").args(["-c", script]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut child = tool("python3").args(["-c", script]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     child.stdin.take().unwrap().write_all((lines.join("\n") + "\n").as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     let answers = String::from_utf8(output.stdout).unwrap();

@@ -1,11 +1,12 @@
 //! Runs the `openssl` program, which makes keys and certificates for the tests and checks them.
 
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_probe::{Certificate, Evidence, ProbeResult, ProbeSettings, PublicHalf};
 
 use super::run_probe;
+use crate::support::launch::tool;
 use crate::support::{program, root};
 
 pub use super::fact as facts;
@@ -29,7 +30,7 @@ impl Openssl {
     /// Runs `openssl` with arguments separated by spaces. `~` stands for a space in an argument.
     pub fn try_run(&self, arguments: &str) -> Output {
         let arguments = arguments.split_whitespace().map(|argument| argument.replace('~', " "));
-        let output = Command::new("openssl")
+        let output = tool("openssl")
             .args(arguments)
             .current_dir(self.0.path())
             .env("OPENSSL_CONF", "/dev/null")

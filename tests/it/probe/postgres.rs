@@ -2,16 +2,17 @@
 
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use veritar_core::code::Severity;
 use veritar_verify::{Archive, HashAlgorithms, Outcome, Verdict, Verification, verify_with_facts};
 
 use crate::support::archives::tar_of;
+use crate::support::databases::postgres_versions;
 use crate::support::findings::warnings_and_errors;
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::members::{add, put, rename, without};
-use crate::support::{by_tier, is_nightly, options, program, secrets, verify_source, whole};
+use crate::support::{by_tier, is_nightly, options, program, search_path_with, secrets, verify_source, whole};
 use veritar_testkit::gzip;
 use veritar_testkit::products::{Member, databases, pack};
 
@@ -25,7 +26,7 @@ pub struct Server {
 impl Server {
     /// `None` if PostgreSQL is not installed.
     pub fn start(test: &str) -> Option<Self> {
-        let Some(programs) = versions("/usr/lib/postgresql").pop() else {
+        let Some(programs) = postgres_versions("/usr/lib/postgresql").pop() else {
             crate::support::report_missing_program(test, "initdb");
             return None;
         };
@@ -42,7 +43,7 @@ impl Server {
         let server = Self { folder: tempfile::tempdir().unwrap(), programs, is_root };
         server.shell("true");
         if is_root {
-            assert!(Command::new("chown").arg("postgres").arg(server.folder.path()).status().unwrap().success());
+            assert!(tool("chown").arg("postgres").arg(server.folder.path()).status().unwrap().success());
         }
         // Small segments, so that the WAL of a backup has several.
         server.shell("initdb -D data -U postgres --no-sync -A trust --wal-segsize=1 > log");
@@ -59,11 +60,11 @@ impl Server {
     }
 
     pub fn try_shell(&self, script: &str) -> Output {
-        let mut command = if self.is_root { Command::new("runuser") } else { Command::new("sh") };
+        let mut command = if self.is_root { tool("runuser") } else { tool("sh") };
         if self.is_root {
             command.args(["-u", "postgres", "--", "sh"]);
         }
-        let path = format!("{}:/usr/sbin:/usr/bin:/bin", self.programs.display());
+        let path = search_path_with(&self.programs);
         command.args(["-e", "-c", script]).current_dir(self.folder.path());
         command.env("PATH", path).env("PGHOST", self.folder.path()).env("PGUSER", "postgres").env("LC_ALL", "C");
         command.output().unwrap()
@@ -104,16 +105,7 @@ impl Drop for Server {
 /// The directories with the programs of each installed version, and of those in the directory `VERITAR_POSTGRES`.
 pub fn all_versions() -> Vec<PathBuf> {
     let more = std::env::var("VERITAR_POSTGRES").unwrap_or_default();
-    [versions("/usr/lib/postgresql"), versions(&more)].concat()
-}
-
-/// The folders with the programs of each version, oldest first. Debian keeps them side by side.
-fn versions(folder: &str) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut found: Vec<_> =
-        entries.map(|entry| entry.path().join("bin")).filter(|bin| bin.join("initdb").is_file()).collect();
-    found.sort();
-    found
+    [postgres_versions("/usr/lib/postgresql"), postgres_versions(&more)].concat()
 }
 
 /// The codes of all errors and warnings. The archives are not encrypted.

@@ -8,6 +8,7 @@ use super::{codes, run_probe};
 use crate::support::digest::sha256;
 use crate::support::findings::has_warning;
 use crate::support::is_nightly;
+use crate::support::launch::tool;
 
 /// Name, options of `openssl genpkey`, expected algorithm, and whether it is supported.
 const ALGORITHMS: &[(&str, &str, &str, bool)] = &[
@@ -129,7 +130,7 @@ fn openssh_keys_are_recognised() {
         [("ed25519", "ssh-ed25519", ""), ("ecdsa", "ecdsa-sha2-nistp256", "secret"), ("rsa", "ssh-rsa", "")]
     {
         let path = folder.path().join(kind);
-        let mut command = std::process::Command::new("ssh-keygen");
+        let mut command = tool("ssh-keygen");
         command.args(["-q", "-t", kind, "-N", passphrase, "-f"]).arg(&path);
         assert!(command.status().unwrap().success());
         let result = key(&std::fs::read(&path).unwrap());

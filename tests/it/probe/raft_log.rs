@@ -1,11 +1,12 @@
 //! Probe `raft-log`: WAL files built by etcd's definition, one written by etcd, and every kind of damage.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use super::{codes, fact, run_probe};
+use crate::support::launch::{send_signal, tool};
 use crate::support::program;
 use veritar_testkit::raft::{FILE_BYTES, Wal, clear, crc32c, sealed};
 
@@ -236,7 +237,7 @@ fn log_of_etcd_is_valid() {
     }
     let folder = tempfile::tempdir().unwrap();
     let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", crate::support::ports::port()));
-    let mut etcd = Command::new("etcd")
+    let mut etcd = tool("etcd")
         .arg("--data-dir")
         .arg(folder.path().join("data"))
         .args(["--listen-client-urls", &client, "--advertise-client-urls", &client, "--listen-peer-urls", &peer])
@@ -247,7 +248,7 @@ fn log_of_etcd_is_valid() {
         .spawn()
         .unwrap();
     let put = |key: &str| {
-        let mut put = Command::new("etcdctl");
+        let mut put = tool("etcdctl");
         put.env("ETCDCTL_API", "3").args([
             "--endpoints",
             &client,
@@ -266,7 +267,7 @@ fn log_of_etcd_is_valid() {
             std::thread::sleep(std::time::Duration::from_millis(200));
         }
     }
-    assert!(Command::new("kill").arg(etcd.id().to_string()).status().unwrap().success());
+    assert!(send_signal("TERM", etcd.id()));
     etcd.wait().unwrap();
     assert!(puts > 25, "{puts} puts only");
     let wal = folder.path().join("data/member/wal/0000000000000000-0000000000000000.wal");

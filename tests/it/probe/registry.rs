@@ -21,6 +21,7 @@ use veritar_verify::{Archive, HashAlgorithms, Outcome};
 use super::{codes, run_probe};
 use crate::support::digest::sha256;
 use crate::support::findings::warnings_and_errors;
+use crate::support::launch::tool;
 use crate::support::{by_tier, corpus, options, program, secrets, whole};
 use veritar_testkit::gzip;
 use veritar_testkit::products::{images, pack};
@@ -128,7 +129,7 @@ impl Registry {
              [\"^https://\"]}}}}}}\ncompatibility: {{schema1: {{enabled: true}}}}\n"
         );
         fs::write(&config, text).unwrap();
-        let mut serve = Command::new("docker-registry");
+        let mut serve = tool("docker-registry");
         serve.arg("serve").arg(&config).stdout(Stdio::null()).stderr(Stdio::null());
         let child = serve.spawn().unwrap();
         let registry = Self { child, port, config };
@@ -169,7 +170,7 @@ impl Drop for Registry {
 }
 
 pub fn skopeo(what: &str) -> Command {
-    let mut command = Command::new("skopeo");
+    let mut command = tool("skopeo");
     command.args(["--insecure-policy", what]).stdout(Stdio::null());
     command
 }
@@ -209,7 +210,7 @@ fn verify(tar: Vec<u8>) -> Outcome {
 }
 
 fn packed(storage: &Path) -> Vec<u8> {
-    let output = Command::new("tar").arg("-C").arg(storage).args(["-cf", "-", "docker"]).output().unwrap();
+    let output = tool("tar").arg("-C").arg(storage).args(["-cf", "-", "docker"]).output().unwrap();
     assert!(output.status.success());
     output.stdout
 }
@@ -227,7 +228,7 @@ struct StorageCopy {
 impl StorageCopy {
     fn of(original: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let copied = Command::new("cp").arg("-a").arg(original.join("storage")).arg(folder.path()).status().unwrap();
+        let copied = tool("cp").arg("-a").arg(original.join("storage")).arg(folder.path()).status().unwrap();
         assert!(copied.success());
         Self { folder }
     }
@@ -524,7 +525,7 @@ fn remains_of_garbage_collection_are_no_problem() {
     let foreign = copy.repository("team/foreign");
     assert!(walk(&foreign).iter().all(|path| !path.ends_with("current/link")));
     assert_eq!(problems(&verify(packed(&copy.storage()))), BTreeSet::new());
-    let collect = Command::new("docker-registry").arg("garbage-collect").arg(&registry.config).output().unwrap();
+    let collect = tool("docker-registry").arg("garbage-collect").arg(&registry.config).output().unwrap();
     assert!(collect.status.success());
     assert!(blobs() < before);
     // It leaves links to the deleted blobs.

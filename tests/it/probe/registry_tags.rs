@@ -6,7 +6,6 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::{Value, json};
 use veritar_core::Finding;
@@ -15,6 +14,7 @@ use veritar_verify::{Outcome, Verdict};
 
 use super::registry::Registry;
 use crate::support::digest::sha256;
+use crate::support::launch::tool;
 use crate::support::{program, verify_source, whole};
 use veritar_testkit::products::{Member, images, pack};
 
@@ -400,8 +400,7 @@ fn garbage_collection_is_judged_by_its_result() {
         }
         storage.write(&served);
         let config = folder.path().join("config.yml");
-        let collect =
-            Command::new("docker-registry").arg("garbage-collect").args(options).arg(config).output().unwrap();
+        let collect = tool("docker-registry").arg("garbage-collect").args(options).arg(config).output().unwrap();
         assert!(collect.status.success(), "{collect:?}");
         let results = compare(&format!("{options:?}, {has_index}"), &Storage::read(&served), &registry);
         assert_eq!(results.first(), Some(&expected), "{options:?}");

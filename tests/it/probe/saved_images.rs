@@ -1,10 +1,10 @@
 //! Images as docker, skopeo and podman save them: good ones pass, and damage to each file is found.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use veritar_verify::{Outcome, Verdict};
 
+use crate::support::launch::tool;
 use crate::support::{engine, program, verify_file};
 use veritar_testkit::products::{containers, pack};
 
@@ -53,7 +53,7 @@ fn layer(folder: &Path) -> PathBuf {
 }
 
 fn run(program: &str, arguments: &[&str]) {
-    let output = Command::new(program).args(arguments).output().unwrap();
+    let output = tool(program).args(arguments).output().unwrap();
     assert!(output.status.success(), "{program} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -156,7 +156,7 @@ fn renamed_configurations_are_judged_as_skopeo_reads_them() {
     let folder = tempfile::tempdir().unwrap();
     layer(folder.path());
     let succeeds = |script: &str| {
-        Command::new("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap().status.success()
+        tool("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap().status.success()
     };
     assert!(succeeds("skopeo --insecure-policy copy tarball:layer.tar docker-archive:saved.tar:team/app:1"));
 
@@ -187,7 +187,7 @@ fn images_saved_by_podman_pass_and_damage_is_found() {
     let (root, run_root) = (root.to_str().unwrap(), folder.path().join("run"));
     let storage = ["--root", root, "--runroot", run_root.to_str().unwrap(), "--storage-driver", "vfs"];
     let import = [&storage[..], &["import", layer.to_str().unwrap(), "team/app:1"]].concat();
-    if !Command::new("podman").args(import).output().unwrap().status.success() {
+    if !tool("podman").args(import).output().unwrap().status.success() {
         println!("skipped {test}: podman does not run here");
         return;
     }

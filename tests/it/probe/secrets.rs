@@ -1,13 +1,14 @@
 //! Private keys and tokens, tested with keys written by other programs, and with text that only mentions them.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_probe::{ProbeSettings, SCANNED_BYTES};
 use veritar_report::{ArchiveReport, report_document, write_json, write_text};
 use veritar_verify::{Outcome, Verdict};
 
 use super::run_probe;
+use crate::support::launch::tool;
 use crate::support::{corpus, pieces, program, verify_file, verify_source, whole};
 use veritar_testkit::mangled::random;
 use veritar_testkit::products::{self, pack};
@@ -22,7 +23,7 @@ fn found(content: &[u8]) -> Vec<&'static str> {
 }
 
 fn run(folder: &Path, program: &str, arguments: &[&str]) {
-    let done = Command::new(program).current_dir(folder).args(arguments).stdin(Stdio::null()).output().unwrap();
+    let done = tool(program).current_dir(folder).args(arguments).stdin(Stdio::null()).output().unwrap();
     assert!(done.status.success(), "{program} {arguments:?}: {}", String::from_utf8_lossy(&done.stderr));
 }
 
@@ -78,7 +79,7 @@ fn keys_of_ssh_and_gpg() {
         run(home.path(), "gpg", &[&common[..], &["--quick-generate-key", "someone", "ed25519"]].concat());
         run(home.path(), "gpg", &[&common[..], &["--armor", "--output", "key", "--export-secret-keys"]].concat());
         run(home.path(), "gpg", &[&common[..], &["--armor", "--output", "public", "--export"]].concat());
-        let _ = Command::new("gpgconf").args(["--homedir", at, "--kill", "all"]).status();
+        let _ = tool("gpgconf").args(["--homedir", at, "--kill", "all"]).status();
         assert_eq!(found(&std::fs::read(home.path().join("key")).unwrap()), ["OpenPGP secret key"]);
         assert_eq!(found(&std::fs::read(home.path().join("public")).unwrap()), [""; 0]);
     }

@@ -1,7 +1,5 @@
 //! Dumps as SQL by real servers. What a dump says is compared with the database, and a dump that passes is restored.
 
-use std::process::Command;
-
 use veritar_core::Limits;
 use veritar_core::code::Severity;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
@@ -12,7 +10,7 @@ use veritar_verify::{Archive, Verdict};
 use super::postgres::Server;
 use super::{codes, fact, run_probe};
 use crate::support::databases::MARIADB;
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::shell::Shell;
 use crate::support::{pieces, program, verify_source, whole};
 
@@ -187,7 +185,7 @@ fn dumps_by_sqlite() {
     }
     let folder = tempfile::tempdir().unwrap();
     let shell = |script: &str| {
-        let output = Command::new("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap();
+        let output = tool("sh").args(["-e", "-c", script]).current_dir(folder.path()).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         output.stdout
     };
@@ -420,7 +418,7 @@ fn a_message_in_an_insert_fails_if_the_restore_does() {
     for position in 0..statement.len() {
         let (before, after) = statement.split_at(position);
         let dump = format!("{start}{before}sudo: unable to resolve host db1\n{after}COMMIT;\n");
-        let is_restored = Command::new("sqlite3").args([":memory:", &dump]).output().unwrap().status.success();
+        let is_restored = tool("sqlite3").args([":memory:", &dump]).output().unwrap().status.success();
         assert_eq!(run(dump.as_bytes()).faults().is_empty(), is_restored, "{dump}");
         restored += usize::from(is_restored);
     }

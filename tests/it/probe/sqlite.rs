@@ -2,14 +2,14 @@
 
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 use veritar_verify::Verdict;
 
 use super::{codes, fact, run_probe};
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::members::{add, verify};
 use crate::support::{program, verify_source, whole};
 use veritar_testkit::gzip;
@@ -44,7 +44,7 @@ analyze;
 
 /// Runs `sqlite3` on these commands, and returns what it writes. Errors are part of the tests.
 pub(super) fn sqlite3(folder: &Path, commands: &str) -> String {
-    let mut child = Command::new("sqlite3")
+    let mut child = tool("sqlite3")
         .args(["-batch", "-init", "/dev/null"])
         .current_dir(folder)
         .stdin(Stdio::piped())
@@ -342,7 +342,7 @@ select count(*) from t;
     assert!(text.contains("restore both files"), "{text}");
     // The same in the tar of a site that no rule set describes.
     for (name, expected) in [("alone", Some(1)), ("both", Some(3))] {
-        let mut tar = Command::new("tar");
+        let mut tar = tool("tar");
         assert!(tar.current_dir(folder.path()).args(["-cf", "site.tar", name]).status().unwrap().success());
         let (code, text) = verify("site.tar");
         assert_eq!(code, expected, "{text}");

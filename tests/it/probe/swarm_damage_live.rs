@@ -6,7 +6,6 @@ use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::SystemTime;
 
 use veritar_probe::ProbeSettings;
@@ -16,6 +15,7 @@ use super::raft::{Node, UNLOCKED, swarm_files};
 use super::swarm_live::create_secrets;
 use super::{fact, run_probe};
 use crate::support::engine::{Engine, version};
+use crate::support::launch::tool;
 use crate::support::ports::port;
 use crate::support::{options, program, recorded, secrets};
 use veritar_testkit::products::swarm::certificates;
@@ -62,7 +62,7 @@ fn start(test: &str, root: &Path) -> Option<Engine> {
 fn copied(root: &Path, name: &str) -> PathBuf {
     let copy = root.with_file_name(name.replace(' ', "-"));
     fs::create_dir_all(copy.join("data")).unwrap();
-    let mut cp = Command::new("cp");
+    let mut cp = tool("cp");
     cp.args(["-a", "--sparse=always"]).arg(root.join("data/swarm")).arg(copy.join("data/swarm"));
     assert!(cp.status().unwrap().success());
     copy
@@ -71,7 +71,7 @@ fn copied(root: &Path, name: &str) -> PathBuf {
 /// The verdict on an archive of the Swarm directory, with the built-in rules.
 fn verified(root: &Path) -> Outcome {
     let archive = root.join("swarm.tar");
-    let mut tar = Command::new("tar");
+    let mut tar = tool("tar");
     tar.arg("-C").arg(root.join("data")).args(["--sparse", "-cf"]).arg(&archive).arg("swarm");
     assert!(tar.status().unwrap().success());
     let mut options = options(2);

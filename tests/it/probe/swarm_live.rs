@@ -2,11 +2,11 @@
 //! it is found, and a second engine can restore it.
 
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use super::raft::{Files, Node};
 use crate::support::engine::Engine;
+use crate::support::launch::tool;
 use crate::support::ports::port;
 use crate::support::{program, used_bytes};
 
@@ -130,8 +130,7 @@ fn check_damage(files: &Files, key: &str) {
 /// Starts a second engine with a copy of the Swarm directory.
 fn check_restore(root: &Path, second: &Path, key: &str) {
     std::fs::create_dir_all(second.join("data")).unwrap();
-    let copied =
-        Command::new("cp").arg("-a").arg(root.join("data/swarm")).arg(second.join("data/swarm")).status().unwrap();
+    let copied = tool("cp").arg("-a").arg(root.join("data/swarm")).arg(second.join("data/swarm")).status().unwrap();
     assert!(copied.success());
     let engine = Engine::start(second).unwrap();
     engine.docker_retry(&["swarm", "unlock"], &format!("{key}\n"));

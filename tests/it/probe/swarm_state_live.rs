@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use veritar_core::code::Severity;
@@ -12,6 +11,7 @@ use super::raft::{UNLOCKED, swarm_files};
 use super::run_probe;
 use super::swarm_live::create_secrets;
 use crate::support::engine::{Engine, version};
+use crate::support::launch::tool;
 use crate::support::ports::port;
 use crate::support::{program, recorded};
 
@@ -87,7 +87,7 @@ fn recorded_answers_are_those_of_the_engine() {
     for (what, name, content) in cases(&read("docker-state.json"), &read("state.json")) {
         let copy = folder.path().join(what.replace(' ', "-"));
         std::fs::create_dir_all(copy.join("data")).unwrap();
-        let mut cp = Command::new("cp");
+        let mut cp = tool("cp");
         cp.args(["-a", "--sparse=always"]).arg(root.join("data/swarm")).arg(copy.join("data/swarm"));
         assert!(cp.status().unwrap().success());
         std::fs::write(copy.join("data/swarm").join(name), content).unwrap();

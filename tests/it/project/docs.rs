@@ -27,10 +27,13 @@ use regex::Regex;
 use tempfile::TempDir;
 
 use crate::support::launch::{path_with_veritar, veritar, wrapper};
-use crate::support::{corpus, executable, program, root, scratch};
+use crate::support::{corpus, executable, programs, root, scratch};
 
 /// What a command may need that this test does not have.
 const NEEDS: &[&str] = &["needs-root", "needs-docker", "needs-cluster", "needs-store", "needs-postgres"];
+
+/// The programs that the commands of the pages use, apart from essential ones.
+const PROGRAMS: &[&str] = &["age", "gpg", "openssl", "script"];
 
 /// Languages of data.
 const DATA: &[&str] = &["text", "toml", "yaml", "json", "rust", "python"];
@@ -221,7 +224,7 @@ fn is_as_shown(output: &str, shown: &str) -> bool {
 #[test]
 fn commands_print_what_the_pages_show() {
     const TEST: &str = "commands_print_what_the_pages_show";
-    if !["bash", "gpg", "script", "tar"].iter().all(|name| program(TEST, name)) {
+    if !programs(TEST, PROGRAMS) {
         return;
     }
     let mut problems = String::new();

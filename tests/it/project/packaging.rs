@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::process::Command;
 
-use crate::support::launch::{VERITAR, run};
+use crate::support::launch::{VERITAR, run, tool};
 use crate::support::{program, root, scratch};
 
 #[test]
@@ -24,7 +23,7 @@ fn manual_pages_are_valid() {
     }
     for page in fs::read_dir(folder.path()).unwrap() {
         let page = page.unwrap().path();
-        let output = Command::new("groff").args(["-ww", "-man", "-Tutf8", "-P-cbou"]).arg(&page).output().unwrap();
+        let output = tool("groff").args(["-ww", "-man", "-Tutf8", "-P-cbou"]).arg(&page).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{}", page.display());
         let text = String::from_utf8(output.stdout).unwrap();
         for heading in ["NAME", "SYNOPSIS", "DESCRIPTION", "OPTIONS", "EXIT STATUS", "SEE ALSO"] {
@@ -51,7 +50,7 @@ fn systemd_accepts_the_units_of_verify() {
     fs::copy(root().join("examples/systemd.conf"), settings.join("passphrase.conf")).unwrap();
     let analyze = |arguments: &[&str]| {
         let path = format!("{}:", folder.path().display());
-        let output = Command::new("systemd-analyze").args(arguments).env("SYSTEMD_UNIT_PATH", path).output().unwrap();
+        let output = tool("systemd-analyze").args(arguments).env("SYSTEMD_UNIT_PATH", path).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
         (output.status.success(), text)
     };

@@ -1,16 +1,17 @@
 //! Rehearsals in real containers. Their image is empty, and they see this machine's programs.
 
 use crate::support::engine::Engine;
-use crate::support::is_root;
 use crate::support::launch::VERITAR;
 use crate::support::shell::Shell;
+use crate::support::{is_root, programs};
 
 use super::{as_dump, can_restore_dumps};
 
 #[test]
 #[ignore = "nightly: starts a Docker engine"]
 fn dumps_are_rehearsed_in_a_container_with_default_settings() {
-    if !is_root() || !can_restore_dumps("dumps_are_rehearsed_in_a_container_with_default_settings") {
+    const TEST: &str = "dumps_are_rehearsed_in_a_container_with_default_settings";
+    if !is_root() || !can_restore_dumps(TEST) || !programs(TEST, &["dockerd", "mariadb-install-db"]) {
         return;
     }
     let root = tempfile::tempdir().unwrap();

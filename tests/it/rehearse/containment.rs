@@ -16,13 +16,15 @@ use std::process::Command;
 use super::{Rehearsals, Report, as_dump, can_restore_dumps};
 use crate::probe::postgres::{Server, all_versions};
 use crate::support::databases::{MARIADB, SHOP};
-use crate::support::launch::{VERITAR, wrapper};
+use crate::support::launch::{VERITAR, tool, wrapper};
 use crate::support::shell::Shell;
-use crate::support::{is_root, program};
+use crate::support::{is_root, program, programs};
 
 const SECRET: &str = "hunter2";
 const ATTEMPTS: u64 = 8;
 const CLIENTS: [&str; 2] = ["mariadb", "sqlite3"];
+/// The program that a test declares for each of the [`CLIENTS`].
+const CLIENT_PROGRAMS: [&str; 2] = ["mariadb-install-db", "sqlite3"];
 /// Without this, the verification already rejects the commands of these clients.
 const CLIENT_OPTIONS: [&str; 4] = ["--format", "json", "--severity", "sql/syntax-error=warning"];
 
@@ -140,7 +142,7 @@ fn a_dump_reaches_nothing_outside() {
     let (outside, rehearsals) = (Outside::new(), Rehearsals::new());
     let report = outside.assert_is_not_reached(rehearsals.command(outside.write_dump(), &["--format", "json"]));
     assert!(report.codes("warning").contains(&"sql/runs-commands"), "{}", report.text);
-    for client in CLIENTS.into_iter().filter(|client| program(TEST, client)) {
+    for (client, _) in CLIENTS.into_iter().zip(CLIENT_PROGRAMS).filter(|(_, name)| program(TEST, name)) {
         outside.assert_is_not_reached(rehearsals.command(outside.write_client_dump(client), &CLIENT_OPTIONS));
     }
     assert_eq!(rehearsals.leftovers(), (0, 0));
@@ -149,7 +151,11 @@ fn a_dump_reaches_nothing_outside() {
 #[test]
 #[ignore = "nightly: the control for the other tests"]
 fn without_the_sandbox_the_dump_reaches_everything() {
-    let Some(server) = Server::start("without_the_sandbox_the_dump_reaches_everything") else { return };
+    const TEST: &str = "without_the_sandbox_the_dump_reaches_everything";
+    if !programs(TEST, &CLIENT_PROGRAMS) {
+        return;
+    }
+    let Some(server) = Server::start(TEST) else { return };
     let outside = Outside::new();
     server.shell(&format!(
         "export PRIVATE_VARIABLE=1; pg_ctl -D data -l log -w restart > /dev/null
@@ -171,13 +177,14 @@ fn without_the_sandbox_the_dump_reaches_everything() {
 #[test]
 #[ignore = "nightly: starts a server for each user and version"]
 fn the_sandbox_works_for_every_user_and_installation() {
-    if !is_root() || !can_restore_dumps("the_sandbox_works_for_every_user_and_installation") {
+    const TEST: &str = "the_sandbox_works_for_every_user_and_installation";
+    if !is_root() || !can_restore_dumps(TEST) || !programs(TEST, &CLIENT_PROGRAMS) {
         return;
     }
     let (outside, rehearsals) = (Outside::new(), Rehearsals::new());
     std::fs::create_dir(rehearsals.path("spare")).unwrap();
     let veritar = rehearsals.path("veritar");
-    assert!(Command::new("cp").arg(VERITAR).arg(&veritar).status().unwrap().success());
+    assert!(tool("cp").arg(VERITAR).arg(&veritar).status().unwrap().success());
     for path in [rehearsals.folder.path(), &rehearsals.path("work"), &veritar] {
         allow_all(path);
     }

@@ -189,7 +189,7 @@ fn faults_of_the_machine_are_no_failures() {
     ] {
         let mut changed = wrapper("unshare");
         changed.args([namespaces, "sh", "-c", &script, "sh"]).arg(command.get_program()).args(command.get_args());
-        let report = Report::of(&changed.env("PATH", "/usr/bin:/bin").output().unwrap());
+        let report = Report::of(&changed.output().unwrap());
         assert!(report.exit_code == exit_code && report.text.contains(named), "{script}: {}", report.text);
         assert_eq!(rehearsals.leftovers(), (0, 0));
     }

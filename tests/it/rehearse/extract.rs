@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::AtomicBool;
 
 use veritar_core::{KnownSecrets, Limits};
@@ -11,6 +10,7 @@ use veritar_io::Source;
 use veritar_rehearse::{ExtractError, Extracted, WorkDir, extract_archive};
 use veritar_verify::{Archive, ReadOptions};
 
+use crate::support::launch::tool;
 use crate::support::{pieces, program, whole};
 use veritar_testkit::tarball::{Header, Tarball, octal};
 
@@ -108,7 +108,7 @@ fn nothing_is_written_outside_the_target() {
         // The expectation itself: other programs do not write outside either.
         for (reader, _) in readers.iter().filter(|(_, is_installed)| *is_installed) {
             std::fs::create_dir(&target).unwrap();
-            Command::new(reader).arg("-xf").arg(&archive).arg("-C").arg(&target).output().unwrap();
+            tool(reader).arg("-xf").arg(&archive).arg("-C").arg(&target).output().unwrap();
             assert_eq!(tree(root.path(), &target).keys().collect::<Vec<_>>(), before.keys().collect::<Vec<_>>());
             assert_eq!(std::fs::read(&canary).unwrap(), b"alive", "{reader} {name}");
             std::fs::remove_dir_all(&target).unwrap();
@@ -125,14 +125,14 @@ fn files_are_the_same_as_with_tar() {
     let script = "mkdir -p in/a/b in/empty && cd in && printf one > a/one && ln a/one a/b/two && : > a/none \
         && truncate -s 5M a/sparse && printf end >> a/sparse && head -c 300000 /dev/urandom > a/random \
         && printf old > a/twice && tar -cSf ../x.tar . && printf new > a/twice && tar -rf ../x.tar ./a/twice";
-    let made = Command::new("sh").args(["-c", script]).current_dir(root.path()).status().unwrap();
+    let made = tool("sh").args(["-c", script]).current_dir(root.path()).status().unwrap();
     assert!(made.success());
     let tar = std::fs::read(root.path().join("x.tar")).unwrap();
     for (index, source) in [whole(&tar), pieces(&tar, &[1000, 1, 513])].into_iter().enumerate() {
         let target = root.path().join(format!("out{index}"));
         let extracted = extract_all(source, &target, &Limits::default()).unwrap();
         assert_eq!(extracted.files, 7);
-        let same = Command::new("diff").arg("-r").arg(root.path().join("in")).arg(&target).output().unwrap();
+        let same = tool("diff").arg("-r").arg(root.path().join("in")).arg(&target).output().unwrap();
         assert!(same.status.success(), "{}", String::from_utf8_lossy(&same.stdout));
         assert_eq!(target.join("a/one").metadata().unwrap().nlink(), 2);
         let sparse = target.join("a/sparse").metadata().unwrap();
@@ -167,7 +167,7 @@ fn only_abandoned_work_directories_are_removed() {
     let used = WorkDir::create(root.path()).unwrap();
     let other = |name: &str| root.path().join(format!("veritar-rehearse-{name}"));
     // A copy has the marker of the original.
-    let copied = Command::new("cp").arg("-a").arg(used.path()).arg(other("copy")).status().unwrap();
+    let copied = tool("cp").arg("-a").arg(used.path()).arg(other("copy")).status().unwrap();
     assert!(copied.success());
     std::fs::create_dir(other("empty")).unwrap();
     std::fs::set_permissions(other("empty"), std::fs::Permissions::from_mode(0o700)).unwrap();

@@ -1,19 +1,18 @@
 //! Rehearsals of ordinary files, and of the SQLite databases among them.
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use veritar_testkit::products::databases::mysql_dump;
 use veritar_testkit::tarball::Tarball;
 
 use super::{Rehearsals, Report, accept_all, as_dump, has_user_namespaces};
-use crate::support::launch::{run, text, wrapper};
+use crate::support::launch::{run, text, tool, wrapper};
 use crate::support::{is_root, program};
 
 /// Runs a script in the directory `site`, and returns a tar of that directory.
 fn site(rehearsals: &Rehearsals, script: &str) -> PathBuf {
     let script = format!("rm -rf site; mkdir site; cd site; {script}\ntar -czf ../site.tgz --owner=4321 .");
-    let output = Command::new("sh").args(["-ec", &script]).current_dir(rehearsals.folder.path()).output().unwrap();
+    let output = tool("sh").args(["-ec", &script]).current_dir(rehearsals.folder.path()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     rehearsals.path("site.tgz")
 }
@@ -160,9 +159,11 @@ fn without_sqlite3_only_a_backup_of_sqlite_is_inconclusive() {
     let rehearsals = Rehearsals::new();
     let without_sqlite3 = |archive: PathBuf| {
         let command = rehearsals.command(archive, &["--format", "json"]);
-        let hide = "mount -n --bind /dev/null /usr/bin/sqlite3 && exec \"$@\"";
+        let hide = r#"for program in "$(command -v sqlite3)" /usr/bin/sqlite3; do
+            test ! -f "$program" || mount -n --bind /dev/null "$program" || exit
+        done; exec "$@""#;
         let mut hidden = wrapper("unshare");
-        hidden.args(["--map-root-user", "--mount", "sh", "-c", hide, "sh"]).env("PATH", "/usr/bin:/bin");
+        hidden.args(["--map-root-user", "--mount", "sh", "-c", hide, "sh"]);
         Report::of(&hidden.arg(command.get_program()).args(command.get_args()).output().unwrap())
     };
     let report = without_sqlite3(site(&rehearsals, DATABASE));

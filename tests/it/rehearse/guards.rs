@@ -1,10 +1,10 @@
 //! What the guards of a rehearsal prevent, each alone and in a plain engine.
 
-use std::process::Command;
 use std::time::Duration;
 
-use super::{Rehearsals, are_static};
+use super::{Rehearsals, are_static, is_possible};
 use crate::support::engine::Engine;
+use crate::support::launch::tool;
 use crate::support::ports::port;
 
 const IMAGE: &str = "rehearsed:1";
@@ -14,7 +14,8 @@ const NO_RUNTIME: &str = "--add-runtime off=/bin/false --default-runtime off";
 #[test]
 #[ignore = "nightly: starts engines without one of their guards"]
 fn a_missing_runtime_and_missing_images_each_keep_services_from_running() {
-    if !are_static("a_missing_runtime_and_missing_images_each_keep_services_from_running", &["busybox"]) {
+    const TEST: &str = "a_missing_runtime_and_missing_images_each_keep_services_from_running";
+    if !is_possible(TEST, &["dockerd", "containerd"]) || !are_static(TEST, &["busybox"]) {
         return;
     }
     let rehearsals = Rehearsals::new();
@@ -44,7 +45,7 @@ fn a_missing_runtime_and_missing_images_each_keep_services_from_running() {
     assert!(starts_service(&first));
     first.halt();
     let save = "mkdir swarm && cd first/data/swarm && cp -a certificates raft ../../../swarm";
-    assert!(Command::new("sh").args(["-c", save]).current_dir(rehearsals.path("")).status().unwrap().success());
+    assert!(tool("sh").args(["-c", save]).current_dir(rehearsals.path("")).status().unwrap().success());
     first.resume();
     stop(first);
 
@@ -58,7 +59,7 @@ fn a_missing_runtime_and_missing_images_each_keep_services_from_running() {
             engine.stop();
         }
         let copy = format!("mkdir -p {name}/data && rm -rf {name}/data/swarm && cp -a swarm {name}/data/");
-        assert!(Command::new("sh").args(["-c", &copy]).current_dir(rehearsals.path("")).status().unwrap().success());
+        assert!(tool("sh").args(["-c", &copy]).current_dir(rehearsals.path("")).status().unwrap().success());
         let engine = Engine::start_with(&root, options).unwrap();
         engine.docker_retry(&[&init[..], &["--force-new-cluster"]].concat(), "");
         assert_eq!(starts_service(&engine), runs, "{name}");

@@ -21,8 +21,8 @@ use serde_json::Value;
 
 use crate::probe::postgres::all_versions;
 use crate::support::engine::Engine;
-use crate::support::launch::text;
 use crate::support::launch::veritar;
+use crate::support::launch::{text, tool};
 use crate::support::{program, report_missing_program};
 
 /// Whether rehearsals with these programs are possible here. Otherwise prints that `test` is skipped.
@@ -30,7 +30,7 @@ fn is_possible(test: &str, programs: &[&str]) -> bool {
     if !programs.iter().chain(&["unshare", "mount", "ip"]).all(|name| program(test, name)) {
         return false;
     }
-    let namespaces = Command::new("unshare").args(["--mount", "--net", "--pid", "--fork", "true"]).output().unwrap();
+    let namespaces = tool("unshare").args(["--mount", "--net", "--pid", "--fork", "true"]).output().unwrap();
     if !namespaces.status.success() {
         println!("skipped {test}: namespaces cannot be created here");
     }
@@ -43,7 +43,7 @@ fn has_user_namespaces(test: &str) -> bool {
         return false;
     }
     let arguments = ["--user", "--map-root-user", "--mount", "--net", "mount", "-n", "-t", "tmpfs", "test", "/tmp"];
-    let is_allowed = Command::new("unshare").args(arguments).output().unwrap().status.success();
+    let is_allowed = tool("unshare").args(arguments).output().unwrap().status.success();
     if !is_allowed {
         println!("skipped {test}: user namespaces cannot be created here");
     }
@@ -118,11 +118,14 @@ impl Report {
 /// Whether programs run in an image without libraries. Otherwise prints that `test` is skipped.
 fn are_static(test: &str, programs: &[&str]) -> bool {
     programs.iter().all(|name| {
-        let ldd = Command::new("sh").args(["-c", "ldd \"$(command -v \"$0\")\"", name]).output().unwrap();
+        if !program(test, name) {
+            return false;
+        }
+        let ldd = tool("sh").args(["-c", "ldd \"$(command -v \"$0\")\"", name]).output().unwrap();
         if ldd.status.success() {
             println!("skipped {test}: {name} is not linked statically");
         }
-        program(test, name) && !ldd.status.success()
+        !ldd.status.success()
     })
 }
 
@@ -173,14 +176,14 @@ impl Rehearsals {
              && for name in {commands}; do ln -s busybox bin/$name; done"
         );
         std::fs::create_dir(&root).unwrap();
-        assert!(Command::new("sh").args(["-c", &script]).current_dir(&root).status().unwrap().success());
+        assert!(tool("sh").args(["-c", &script]).current_dir(&root).status().unwrap().success());
         root
     }
 
     /// Imports the folder as an image with these `changes`.
     fn import(&self, engine: &Engine, changes: &[&str], name: &str) {
         let image = self.path("image.tar");
-        let tar = Command::new("tar").arg("-C").arg(self.path("image")).arg("-cf").arg(&image).arg(".").status();
+        let tar = tool("tar").arg("-C").arg(self.path("image")).arg("-cf").arg(&image).arg(".").status();
         assert!(tar.unwrap().success());
         let changes = changes.iter().flat_map(|change| ["-c", *change]);
         let arguments: Vec<&str> =

@@ -1,7 +1,6 @@
 //! `veritar rehearse` with snapshots of etcd and the storage of a registry.
 
 use std::io::Read as _;
-use std::process::Command;
 
 use veritar_core::code;
 use veritar_history::document::Restored;
@@ -12,7 +11,7 @@ use veritar_testkit::tarball::Tarball;
 use super::{Rehearsals, accept_all, are_static, is_possible, restored};
 use crate::probe::etcd_snapshot::Server;
 use crate::support::engine::Engine;
-use crate::support::launch::text;
+use crate::support::launch::{text, tool};
 use crate::support::{at, executable};
 
 #[test]
@@ -100,7 +99,8 @@ esac
 #[test]
 #[ignore = "nightly: runs twelve containers twice"]
 fn the_restore_of_ucp_runs() {
-    if !are_static("the_restore_of_ucp_runs", &["docker", "busybox"]) {
+    const TEST: &str = "the_restore_of_ucp_runs";
+    if !is_possible(TEST, &["dockerd", "containerd"]) || !are_static(TEST, &["docker", "busybox"]) {
         return;
     }
     let rehearsals = Rehearsals::new();
@@ -114,7 +114,7 @@ fn the_restore_of_ucp_runs() {
         assert_eq!(output.status.code(), Some(code), "{}", text(&output));
         assert_eq!(restored(&output)["container"], (12, 12 - code as u64), "{}", text(&output));
         assert_eq!(rehearsals.leftovers(), (0, 0));
-        let cgroups = Command::new("find").args(["/sys/fs/cgroup", "-name", "veritar-rehearse-*"]).output().unwrap();
+        let cgroups = tool("find").args(["/sys/fs/cgroup", "-name", "veritar-rehearse-*"]).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&cgroups.stdout), "");
     }
     engine.stop();

@@ -1,7 +1,6 @@
 //! `veritar rehearse` with backups of real Swarms and real engines.
 
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
 use std::time::Duration;
 
 use veritar_history::document::Overall;
@@ -15,7 +14,7 @@ use super::{Rehearsals, accept_all, is_possible, restored};
 use crate::backup::swarm_live::objects;
 use crate::probe::raft::swarm_files;
 use crate::support::engine::Engine;
-use crate::support::launch::{text, veritar, wrapper};
+use crate::support::launch::{send_signal, text, tool, veritar, wrapper};
 use crate::support::ports::port;
 use crate::support::{at, by_tier, executable};
 
@@ -47,7 +46,7 @@ fn a_swarm_is_restored_and_compared() {
     engine.halt();
     let archive = rehearsals.path("swarm-19.03.15-manager1-1631549510+0200.tar");
     let data = rehearsals.path("engine/data");
-    assert!(Command::new("tar").arg("-C").arg(&data).arg("-cf").arg(&archive).arg("swarm").status().unwrap().success());
+    assert!(tool("tar").arg("-C").arg(&data).arg("-cf").arg(&archive).arg("swarm").status().unwrap().success());
 
     let history = rehearsals.path("history");
     let history = ["--history", history.to_str().unwrap()];
@@ -69,7 +68,7 @@ fn a_swarm_is_restored_and_compared() {
     // Of several engines, the one that wrote the backup is used.
     let other = rehearsals.path("dockerd");
     executable(&other, "#!/bin/sh\necho Docker version 19.03.15, build 1\n");
-    let version = text(&Command::new("dockerd").arg("--version").output().unwrap());
+    let version = text(&tool("dockerd").arg("--version").output().unwrap());
     let version = version.split([' ', ',', '+', '~', '-']).nth(2).unwrap();
     let renamed = rehearsals.path(&format!("swarm-{version}-manager1-1631549510+0200.tar"));
     std::fs::rename(&archive, &renamed).unwrap();
@@ -264,7 +263,7 @@ fn nothing_is_left_after_signals() {
         }
         std::thread::sleep(Duration::from_millis(delay));
         let group = format!("-{}", process.id());
-        let _ = Command::new("kill").args(["-s", signal, "--", &group]).output().unwrap();
+        send_signal(signal, &group);
         let code = process.wait().unwrap().code();
         if signal == "TERM" {
             assert!(matches!(code, Some(0 | 143)), "{code:?}");

@@ -1,16 +1,17 @@
 //! Signed statements, checked by openssl with the encoding that DSSE defines.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
+use crate::support::launch::tool;
 use crate::support::{corpus, launch, program};
 
 fn openssl(folder: &Path, arguments: &[&str]) -> Output {
-    Command::new("openssl").args(arguments).current_dir(folder).output().unwrap()
+    tool("openssl").args(arguments).current_dir(folder).output().unwrap()
 }
 
 fn veritar(folder: &Path, arguments: &[&str]) -> Output {
@@ -66,7 +67,7 @@ fn statements_are_signed() {
 
             let statement: Value = serde_json::from_slice(&payload).unwrap();
             assert_eq!(statement["predicate"]["result"], result, "{statement:#}");
-            let digest = Command::new("sha256sum").arg(archive).output().unwrap().stdout;
+            let digest = tool("sha256sum").arg(archive).output().unwrap().stdout;
             assert_eq!(statement["subject"][0]["digest"]["sha256"].as_str().unwrap().as_bytes(), &digest[..64]);
         }
     }

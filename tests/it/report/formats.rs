@@ -4,12 +4,12 @@ use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use serde_json::Value;
 
-use crate::support::launch::{VERITAR, veritar, wrapper};
-use crate::support::{at, program};
+use crate::support::launch::{VERITAR, tool, veritar, wrapper};
+use crate::support::{at, program, python_modules};
 use veritar_testkit::tarball::{Header, Tarball};
 
 /// Markup, quotes, line breaks, control characters, workflow commands and invalid UTF-8.
@@ -83,7 +83,7 @@ fn junit_is_valid_by_the_schemas_of_ant_and_jenkins() {
         return;
     }
     let xmllint = |arguments: &[&str]| {
-        let output = Command::new("xmllint").args(arguments).arg(&path).output().unwrap();
+        let output = tool("xmllint").args(arguments).arg(&path).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
     };
@@ -134,15 +134,14 @@ fn sarif_is_valid_by_its_schema() {
         println!("skipped a part of {TEST}: {schema} is missing; see .ci/run");
         return;
     }
+    if !python_modules(TEST, &["jsonschema"]) {
+        return;
+    }
     let script = "import json, sys\nfrom jsonschema import Draft4Validator as V\n\
                   schema, log = [json.load(open(path)) for path in sys.argv[1:]]\n\
                   V.check_schema(schema)\nprint([error.message for error in V(schema).iter_errors(log)])";
-    let output = Command::new("python3").args(["-c", script, &schema]).arg(&path).output().unwrap();
+    let output = tool("python3").args(["-c", script, &schema]).arg(&path).output().unwrap();
     let complaint = String::from_utf8_lossy(&output.stderr);
-    if complaint.contains("ModuleNotFoundError") {
-        println!("skipped a part of {TEST}: python3 has no module jsonschema");
-        return;
-    }
     assert_eq!((String::from_utf8_lossy(&output.stdout).trim_end(), &*complaint), ("[]", ""));
 }
 
@@ -169,7 +168,7 @@ fn prometheus_accepts_the_metrics() {
     let age = jiff::Timestamp::now().as_second() as f64 - value("veritar_run_end_timestamp_seconds{run=\"report\"}");
     assert!((0.0..600.0).contains(&age), "{age}");
     if program(TEST, "promtool") {
-        let mut check = Command::new("promtool");
+        let mut check = tool("promtool");
         let output = check.args(["check", "metrics"]).stdin(fs::File::open(&path).unwrap()).output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{output:?}\n{metrics}");
     }

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::launch::tool;
 use crate::support::{corpus, launch, program};
 use veritar_testkit::tarball::{Header, Tarball, octal};
 
@@ -106,7 +107,7 @@ fn list_json(archive: &Path) -> Vec<Value> {
 
 fn extract(archive: &Path) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    let output = Command::new("tar")
+    let output = tool("tar")
         .args(["--no-same-owner", "--same-permissions", "--delay-directory-restore", "-xf"])
         .arg(archive)
         .arg("-C")
@@ -121,7 +122,7 @@ fn extract(archive: &Path) -> TempDir {
 fn read_with_bsdtar(path: &Path) -> BTreeMap<String, BTreeMap<String, String>> {
     // bsdtar would read the members' content from files in the current folder.
     let empty = tempfile::tempdir().unwrap();
-    let output = Command::new("bsdtar")
+    let output = tool("bsdtar")
         .args(["-cf", "-", "--format=mtree"])
         .arg(format!("@{}", path.display()))
         .current_dir(empty.path())
@@ -182,7 +183,7 @@ fn run_mtree(spec: &[u8], folder: &Path) -> (bool, String) {
     let scratch = tempfile::tempdir().unwrap();
     let path = scratch.path().join("spec");
     std::fs::write(&path, spec).unwrap();
-    let output = Command::new("mtree").arg("-f").arg(path).arg("-p").arg(folder).output().unwrap();
+    let output = tool("mtree").arg("-f").arg(path).arg("-p").arg(folder).output().unwrap();
     let message = format!("{}{}", text(&output.stdout), text(&output.stderr));
     (output.status.success() && message.is_empty(), message)
 }
@@ -282,7 +283,7 @@ fn mactime_lists_every_path_of_the_body_file() {
         let body = folder.path().join("body");
         let lines = list(archive, &["--format", "bodyfile"]);
         std::fs::write(&body, &lines).unwrap();
-        let output = Command::new("mactime").args(["-d", "-y", "-z", "UTC", "-b"]).arg(&body).output().unwrap();
+        let output = tool("mactime").args(["-d", "-y", "-z", "UTC", "-b"]).arg(&body).output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{}", text(&output.stderr));
         let timeline = text(&output.stdout);
         let names = text(&list(archive, &["--format", "names"]));
@@ -318,7 +319,7 @@ fn sha256sum_checks_the_files_of_an_extraction() {
         std::fs::write(&sums, list(archive, &["--format", "sha256sum"])).unwrap();
         let folder = extract(archive);
         let check = || {
-            let mut command = Command::new("sha256sum");
+            let mut command = tool("sha256sum");
             command.args(["--strict", "--check"]).arg(&sums).current_dir(folder.path()).env("LC_ALL", "C");
             command.stdin(Stdio::null()).output().unwrap()
         };
@@ -394,7 +395,7 @@ fn python_reads_the_csv() {
     for archive in &archives {
         let path = folder.path().join("list.csv");
         std::fs::write(&path, list(archive, &["--format", "csv", "--hash", "sha256"])).unwrap();
-        let output = Command::new("python3").args(["-c", script]).arg(&path).output().unwrap();
+        let output = tool("python3").args(["-c", script]).arg(&path).output().unwrap();
         assert!(output.status.success(), "{}", text(&output.stderr));
         let cells: Vec<BTreeMap<String, Option<String>>> = serde_json::from_slice(&output.stdout).unwrap();
         let rows = list_json(archive);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 use veritar_audit::audit_schema;
@@ -13,8 +13,8 @@ use veritar_rule::{RULE_TEMPLATE, built_in_rules, parse_rules};
 
 use crate::backup::status::StatusFolder;
 use crate::backup::swarm::Machine;
-use crate::support::launch::run;
-use crate::support::{at, corpus, passphrase};
+use crate::support::launch::{run, tool};
+use crate::support::{at, corpus, passphrase, python_modules};
 
 /// A validator for the keywords that these schemas use. Returns the path and the reason if `value` is invalid; `root`
 /// is the complete schema.
@@ -109,24 +109,19 @@ fn validate_all(test: &str, schema: &Value, values: &[Value]) -> Vec<Option<Stri
     let script = "import json, sys\nfrom jsonschema import Draft202012Validator as V\n\
                   schema, values = json.load(sys.stdin)\nV.check_schema(schema)\n\
                   print(json.dumps([V(schema).is_valid(value) for value in values]))";
-    let python = Command::new("python3")
+    if !python_modules(test, &["jsonschema"]) {
+        return errors;
+    }
+    let mut python = tool("python3")
         .args(["-c", script])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .spawn();
-    let Ok(mut python) = python else {
-        crate::support::report_missing_program(test, "python3");
-        return errors;
-    };
-    // Fails if the module is missing and Python exits early.
-    let _ = python.stdin.take().unwrap().write_all(json!([schema, values]).to_string().as_bytes());
+        .spawn()
+        .unwrap();
+    python.stdin.take().unwrap().write_all(json!([schema, values]).to_string().as_bytes()).unwrap();
     let output = python.wait_with_output().unwrap();
     let complaint = String::from_utf8_lossy(&output.stderr);
-    if complaint.contains("ModuleNotFoundError") {
-        println!("skipped the comparison in {test}: python3 has no module jsonschema");
-        return errors;
-    }
     assert!(output.status.success(), "{complaint}");
     let expected: Vec<bool> = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(errors.iter().map(Option::is_none).collect::<Vec<_>>(), expected, "{errors:#?}");

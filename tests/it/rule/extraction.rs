@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
@@ -18,6 +18,7 @@ use veritar_core::{Depth, Entry, EntryKind, Finding, Limits, Timestamp};
 use veritar_rule::{ExtractionCheck, FindingGroup};
 use veritar_testkit::extraction::{Spec, long_chain, pack};
 
+use crate::support::launch::tool;
 use crate::support::{by_tier, program};
 
 fn entry<'a>((kind, path, link): Spec<'a>) -> Entry<'a> {
@@ -525,8 +526,7 @@ fn reports_no_escape_that_does_not_happen() {
 
 /// Runs a program in the extraction directory.
 fn run(program: &str, arguments: &[&str], root: &Path) {
-    let command =
-        Command::new(program).args(arguments).current_dir(root).stdout(Stdio::null()).stderr(Stdio::null()).status();
+    let command = tool(program).args(arguments).current_dir(root).stdout(Stdio::null()).stderr(Stdio::null()).status();
     command.unwrap();
 }
 

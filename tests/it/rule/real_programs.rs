@@ -1,7 +1,7 @@
 //! Compares the built-in rule sets with the programs that write and restore the backups.
 
-use crate::support::databases::MARIADB;
-use crate::support::program;
+use crate::support::databases::{MARIADB, has_postgres};
+use crate::support::programs;
 use crate::support::shell::Shell;
 
 /// Makes an image with `umoci insert`, and defines functions that change its only layer.
@@ -46,7 +46,7 @@ const IMPORT: &str = r#"
 #[test]
 #[ignore = "nightly: starts containerd, which needs root"]
 fn images_pass_without_a_warning_if_containerd_unpacks_them() {
-    if !["umoci", "containerd"].iter().all(|name| program("images_of_containerd", name)) {
+    if !programs("images_of_containerd", &["umoci", "containerd", "ctr", "python3", "xz", "lz4"]) {
         return;
     }
     let shell = Shell::new(IMAGE);
@@ -93,7 +93,7 @@ const MYDUMPER: &str = r#"
 #[test]
 #[ignore = "nightly: starts MariaDB"]
 fn dumps_pass_if_myloader_restores_them() {
-    if program("dumps_pass_if_myloader_restores_them", "mydumper") {
+    if programs("dumps_pass_if_myloader_restores_them", &["mydumper", "myloader", "mariadb-install-db"]) {
         let out = Shell::new("").ok(&format!("{MARIADB}{MYDUMPER}"));
         assert_eq!(out, "nothing 0 0\nshop.goods-schema.sql.gz 1 1\nmetadata 1 1\n");
     }
@@ -101,7 +101,7 @@ fn dumps_pass_if_myloader_restores_them() {
 
 /// Backs up a PostgreSQL server with pgBackRest and with Barman. It runs as the user `postgres`.
 const POSTGRES_TOOLS: &str = r#"
-    export PATH=$(echo /usr/lib/postgresql/*/bin | tr ' ' :):$PATH HOME=$PWD
+    export HOME=$PWD
     export PGBACKREST_STANZA=main PGBACKREST_REPO1_PATH=$PWD/repository PGBACKREST_LOCK_PATH=$PWD PGBACKREST_LOG_LEVEL_FILE=off
     export PGBACKREST_PG1_PATH=$PWD/data PGBACKREST_PG1_SOCKET_PATH=$PWD PGBACKREST_CONFIG_PATH=$PWD PGBACKREST_START_FAST=y
     initdb -D data -A trust --no-sync > log
@@ -126,14 +126,15 @@ const POSTGRES_TOOLS: &str = r#"
 #[test]
 #[ignore = "nightly: starts PostgreSQL, which needs root to change the user"]
 fn repositories_of_pgbackrest_and_barman_are_declined_with_advice_that_works() {
-    if !["pgbackrest", "barman"].iter().all(|name| program("repositories_of_pgbackrest_and_barman", name)) {
+    const TEST: &str = "repositories_of_pgbackrest_and_barman";
+    if !programs(TEST, &["pgbackrest", "barman"]) || !has_postgres(TEST) {
         return;
     }
     let shell = Shell::new("true");
     shell.write("script", POSTGRES_TOOLS.as_bytes());
     shell.ok(
         "work=$(mktemp -d /tmp/veritar-XXXXXX); trap 'rm -rf $work' EXIT; cp script $work; chown -R postgres $work
-        (cd $work; /usr/sbin/runuser -u postgres -- bash -e script) || { cat $work/log >&2; exit 1; }
+        (cd $work; runuser -u postgres -- bash -e script) || { cat $work/log >&2; exit 1; }
         cp -r $work/repository $work/barman $work/*.txt .",
     );
     shell.ok("grep 'status: ok' intact.txt; grep 'status: error' damaged.txt");

@@ -1,6 +1,8 @@
 //! Shell functions that start database servers and run restore steps.
 
-use super::report_missing_program;
+use std::path::PathBuf;
+
+use super::{declare_installation, report_missing_program};
 
 /// Defines `follow PATH...`, which runs the commands in the report of an audit as a user would paste them.
 pub const FOLLOW: &str = r#"
@@ -8,9 +10,9 @@ pub const FOLLOW: &str = r#"
     refused() { rm -rf restored-*; if follow "$@"; then echo "$1 was restored" >&2; exit 1; fi; }
 "#;
 
-/// Defines `server NAME`, which starts a new PostgreSQL server and directs the clients to it.
+/// Defines `server NAME`, which starts a new PostgreSQL server and directs the clients to it. It needs
+/// [`has_postgres`].
 pub const POSTGRES: &str = r#"
-    PATH=$(ls -d /usr/lib/postgresql/*/bin | tail -1):$PATH
     as_owner() { if test "$(id -u)" = 0; then setpriv --reuid nobody --regid nogroup --clear-groups "$@"; else "$@"; fi; }
     chmod 755 .; mkdir -m 777 pg
     trap 'for data in "$PWD"/pg/*/; do as_owner pg_ctl stop -s -m immediate -D "$data"; done' EXIT
@@ -27,20 +29,31 @@ pub const POSTGRES: &str = r#"
     goods() { psql -At "$1" -c "select count(*), (select tableowner from pg_tables where tablename = 'goods') from goods"; }
 "#;
 
+/// Declares the programs of the newest PostgreSQL, and returns whether one is installed.
 pub fn has_postgres(test: &str) -> bool {
-    let is_installed = std::path::Path::new("/usr/lib/postgresql").is_dir();
-    if !is_installed {
+    let Some(programs) = postgres_versions("/usr/lib/postgresql").pop() else {
         report_missing_program(test, "initdb");
-    }
-    is_installed
+        return false;
+    };
+    declare_installation(&programs);
+    true
 }
 
-/// Starts an empty MariaDB server with the socket `s`, and directs the clients to it.
+/// The directories with the programs of each version, oldest first. Debian keeps them side by side.
+pub fn postgres_versions(directory: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut found: Vec<_> =
+        entries.map(|entry| entry.path().join("bin")).filter(|bin| bin.join("initdb").is_file()).collect();
+    found.sort();
+    found
+}
+
+/// Starts an empty MariaDB server with the socket `s`, and directs the clients to it. The test must declare
+/// `mariadb-install-db`.
 ///
 /// Each server needs its own temporary directory: on start-up it deletes all temporary tables there, even those that
 /// another server is using.
 pub const MARIADB: &str = r#"
-    PATH=$PATH:/usr/sbin
     mkdir server-tmp
     server_options=(--no-defaults --user=root --datadir=$PWD/data --tmpdir=$PWD/server-tmp)
     server_failed() { cat server-log >&2; exit 1; }

@@ -2,11 +2,12 @@
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use crate::support::executable;
+use crate::support::launch::tool;
 
 /// An engine that tests share if they neither stop it nor count its objects; `None` if dockerd cannot run on this
 /// machine.
@@ -17,7 +18,7 @@ pub fn shared() -> Option<&'static Engine> {
         let engine = Engine::start(&root);
         // Nothing is dropped when the tests end, but this shell sees the end of its input then.
         let script = "cat; ./stop; umount $(grep -o \" $PWD[^ ]*\" /proc/mounts); rm -rf \"$PWD\"";
-        let mut shell = Command::new("sh");
+        let mut shell = tool("sh");
         shell.args(["-c", script]).current_dir(&root).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         std::mem::forget(shell.spawn().unwrap());
         engine
@@ -41,7 +42,7 @@ impl Engine {
         std::fs::create_dir_all(root).unwrap();
         let engine = Self { root: root.to_owned() };
         engine.write_scripts(options);
-        assert!(Command::new(engine.start_script()).status().unwrap().success());
+        assert!(tool(engine.start_script()).status().unwrap().success());
         for _ in 0..300 {
             if engine.docker(&["version"], "").is_some() {
                 return Some(engine);
@@ -95,7 +96,7 @@ impl Engine {
 
     /// The output of a `docker` command; `None` if it fails.
     pub fn docker(&self, arguments: &[&str], input: &str) -> Option<String> {
-        let mut docker = Command::new("docker")
+        let mut docker = tool("docker")
             .arg("--host")
             .arg(self.host())
             .args(arguments)
@@ -128,14 +129,14 @@ impl Engine {
 
     /// Starts the engine again after [`Self::halt`].
     pub fn resume(&self) {
-        assert!(Command::new(self.start_script()).status().unwrap().success());
+        assert!(tool(self.start_script()).status().unwrap().success());
         self.docker_retry(&["version"], "");
     }
 
     /// Stops the engine; [`Self::resume`] starts it again.
     pub fn halt(&self) {
         let started = Instant::now();
-        let _ = Command::new(self.stop_script()).status();
+        let _ = tool(self.stop_script()).status();
         while self.root.join("pid").exists() && started.elapsed() < Duration::from_secs(10) {
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -149,7 +150,7 @@ impl Drop for Engine {
         let mounts = std::fs::read_to_string("/proc/mounts").unwrap_or_default();
         for mounted in mounts.lines().filter_map(|line| line.split(' ').nth(1)) {
             if Path::new(mounted).starts_with(&self.root) {
-                let _ = Command::new("umount").arg(mounted).status();
+                let _ = tool("umount").arg(mounted).status();
             }
         }
     }
@@ -157,6 +158,6 @@ impl Drop for Engine {
 
 /// The first line of `dockerd --version`.
 pub fn version() -> String {
-    let output = Command::new("dockerd").arg("--version").output().unwrap();
+    let output = tool("dockerd").arg("--version").output().unwrap();
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }

@@ -1,48 +1,62 @@
-//! Starts the program under test in a clean environment, so that the developer's settings cannot change a result.
+//! Starts all programs of the tests. veritar gets a clean environment, so that the developer's settings cannot change a
+//! result. A test that needs another variable sets it on the returned command.
 //!
-//! A test that needs another variable sets it on the returned command.
+//! Every program must be essential or declared, and finds only such programs in its `PATH`; see `programs.rs`.
 
 use std::ffi::OsStr;
+use std::fmt::Display;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+
+use super::programs::{resolve, search_path, search_path_with};
 
 /// The path of the program, for scripts and for the arguments of a [`wrapper`].
 pub const VERITAR: &str = env!("CARGO_BIN_EXE_veritar");
 
-/// The only variables that the program inherits from the tests.
-const INHERITED: [&str; 2] = ["PATH", "TMPDIR"];
-
 /// A command that runs veritar with a clean environment and an empty standard input.
 pub fn veritar() -> Command {
-    clean_command(VERITAR)
+    wrapper(VERITAR)
 }
 
 /// A command for a program that starts veritar, such as `sh` or `strace`. It has the same environment as [`veritar`].
+#[track_caller]
 pub fn wrapper(program: &str) -> Command {
-    // If a command with its own environment has to search `PATH`, the standard library starts it with `fork` instead of
-    // `posix_spawn`. That copies the page tables of the whole test process, and slows down every running test.
-    clean_command(find_program(program).unwrap_or_else(|| program.into()))
-}
-
-/// Returns the path of the first file in `PATH` with this name.
-pub fn find_program(name: &str) -> Option<PathBuf> {
-    let search_path = std::env::var_os("PATH")?;
-    std::env::split_paths(&search_path).map(|directory| directory.join(name)).find(|path| path.is_file())
-}
-
-fn clean_command(program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(program);
-    command.env_clear().stdin(Stdio::null());
-
-    for name in INHERITED {
-        if let Some(value) = std::env::var_os(name) {
-            command.env(name, value);
-        }
+    let mut command = Command::new(resolve(Path::new(program)));
+    command.env_clear().env("PATH", search_path()).stdin(Stdio::null());
+    if let Some(directory) = std::env::var_os("TMPDIR") {
+        command.env("TMPDIR", directory);
     }
 
     // Without HOME, veritar would look up the user's real home directory and read cloud credentials from it.
     command.env("HOME", shared_directory("home")).env("XDG_CONFIG_HOME", "/nonexistent");
     command
+}
+
+/// A command for a program that does not start veritar. It inherits the environment of the tests, except for `PATH`.
+#[track_caller]
+pub fn tool(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(resolve(Path::new(&program)));
+    command.arg0(program).env("PATH", search_path());
+    command
+}
+
+/// A command that the library runs inside the test process, such as a fake `docker`.
+#[track_caller]
+pub fn library_command(program: impl AsRef<Path>) -> veritar_backup::Command {
+    veritar_backup::Command::new(resolve(program.as_ref()))
+}
+
+/// A command with the `PATH` of the machine, for the code that sets up the restricted one.
+pub(super) fn unrestricted(program: &str) -> Command {
+    Command::new(program)
+}
+
+/// Sends a signal such as `TERM` to a process, or to a process group if `id` is negative. Returns whether it was sent.
+pub fn send_signal(signal: &str, id: impl Display) -> bool {
+    // The program `kill` is not essential, but every shell has the command.
+    let script = format!("kill -s {signal} -- {id}");
+    tool("sh").args(["-c", &script]).output().unwrap().status.success()
 }
 
 /// Creates a directory in Cargo's temporary directory, which all tests share.
@@ -60,7 +74,7 @@ pub fn path_with_veritar() -> String {
     let directory = shared_directory("path");
     // Another test may have created the link already.
     let _ = std::os::unix::fs::symlink(VERITAR, directory.join("veritar"));
-    format!("{}:{}", directory.display(), std::env::var("PATH").unwrap())
+    search_path_with(&directory)
 }
 
 /// Runs veritar, and returns its exit code, standard output and standard error.

@@ -1,4 +1,4 @@
-//! Helpers that the tests share: paths, options, sources with any chunk sizes, and checks for installed programs.
+//! Helpers that the tests share: paths, options, sources with any chunk sizes, and declarations of programs.
 
 pub mod archives;
 pub mod digest;
@@ -11,6 +11,7 @@ pub mod launch;
 pub mod members;
 pub mod openpgp;
 pub mod ports;
+mod programs;
 pub mod random;
 pub mod recorded;
 pub mod rows;
@@ -18,13 +19,19 @@ pub mod shell;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use tempfile::TempDir;
 use veritar_core::{KnownSecrets, Secret};
 use veritar_io::{MemorySource, Source, SplitSource};
 pub use veritar_testkit::{corpus, used_bytes};
 use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOptions, verify};
+
+use self::launch::tool;
+pub use self::programs::{
+    declare_installation, program, programs, python_modules, report_missing_program, search_path, search_path_with,
+    with_programs,
+};
 
 pub fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
@@ -50,25 +57,6 @@ pub fn corpora(test: &str) -> Option<PathBuf> {
         println!("skipped {test}: VERITAR_CORPORA is unset");
     }
     folder
-}
-
-/// Programs that `.ci/run` does not install. Tests that need one are skipped in CI if it is missing.
-const OPTIONAL_PROGRAMS: &[&str] = &["node_modules/.bin/azurite-blob"];
-
-/// Whether a program is installed. If it is not, see [`report_missing_program`].
-pub fn program(test: &str, name: &str) -> bool {
-    let is_installed = launch::find_program(name).is_some();
-    if !is_installed {
-        report_missing_program(test, name);
-    }
-    is_installed
-}
-
-/// Prints that `test` is skipped. In CI, the test fails instead, because a skipped test would look like a passed one.
-pub fn report_missing_program(test: &str, name: &str) {
-    let is_required = std::env::var_os("VERITAR_REQUIRE_PROGRAMS").is_some() && !OPTIONAL_PROGRAMS.contains(&name);
-    assert!(!is_required, "{test} needs {name}; install it in .ci/run, or add it to OPTIONAL_PROGRAMS");
-    println!("skipped {test}: {name} is not installed");
 }
 
 pub fn is_root() -> bool {
@@ -134,20 +122,18 @@ pub fn pieces(bytes: &[u8], sizes: &[usize]) -> Box<dyn Source> {
 /// Writes an executable script. A child process writes it: a process started by another test thread could inherit the
 /// open file, and running the script would then fail with "text file busy".
 pub fn executable(path: &Path, text: &str) {
-    let write = Command::new("sh")
-        .args(["-c", "cat > \"$0\" && chmod 755 \"$0\""])
-        .arg(path)
-        .stdin(Stdio::piped())
-        .spawn()
-        .and_then(|mut child| {
-            child.stdin.take().unwrap().write_all(text.as_bytes())?;
-            child.wait()
-        });
+    let write =
+        tool("sh").args(["-c", "cat > \"$0\" && chmod 755 \"$0\""]).arg(path).stdin(Stdio::piped()).spawn().and_then(
+            |mut child| {
+                child.stdin.take().unwrap().write_all(text.as_bytes())?;
+                child.wait()
+            },
+        );
     assert!(write.unwrap().success());
 }
 
 /// Runs a program. Words of `arguments` that are in `paths` stand for these paths.
 pub fn run_with_paths(name: &str, arguments: &str, paths: &[(&str, &Path)]) -> Output {
     let replace = |word| paths.iter().find(|(known, _)| *known == word).map_or(Path::new(word), |(_, path)| *path);
-    Command::new(name).args(arguments.split(' ').map(replace)).output().unwrap()
+    tool(name).args(arguments.split(' ').map(replace)).output().unwrap()
 }

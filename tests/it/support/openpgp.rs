@@ -1,12 +1,14 @@
 //! Reads OpenPGP messages with veritar, and writes them with gpg.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, KnownSecrets, Limits, Secret, SecretProvider};
 use veritar_envelope::{Format, LayerReport, OpenedLayer, TrustPolicy, open_openpgp};
 use veritar_io::{MemorySource, Source, SplitSource};
+
+use crate::support::launch::tool;
+use crate::support::program;
 
 #[derive(Debug, PartialEq)]
 pub struct ReadResult {
@@ -149,8 +151,7 @@ pub struct Gpg {
 impl Gpg {
     /// `None` where gpg is not installed.
     pub fn start() -> Option<Self> {
-        if Command::new("gpg").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_err() {
-            crate::support::report_missing_program("a test of OpenPGP", "gpg");
+        if !program("a test of OpenPGP", "gpg") {
             return None;
         }
         let home = tempfile::tempdir().expect("a folder");
@@ -160,7 +161,7 @@ impl Gpg {
     }
 
     pub fn run(&self, arguments: &[&str]) -> Vec<u8> {
-        let output = Command::new("gpg")
+        let output = tool("gpg")
             .arg("--homedir")
             .arg(self.home.path())
             .args([
@@ -197,6 +198,6 @@ impl Gpg {
 
 impl Drop for Gpg {
     fn drop(&mut self) {
-        let _ = Command::new("gpgconf").arg("--homedir").arg(self.home.path()).args(["--kill", "gpg-agent"]).status();
+        let _ = tool("gpgconf").arg("--homedir").arg(self.home.path()).args(["--kill", "gpg-agent"]).status();
     }
 }

@@ -189,6 +189,9 @@ fn a_compressed_error_message_is_nothing_to_restore() {
 /// SQLite itself shows that the old log takes the newer table away.
 #[test]
 fn a_log_that_rolls_its_database_back_fails() {
+    if !program("a_log_that_rolls_its_database_back_fails", "python3") {
+        return;
+    }
     let shell = Shell::new("mkdir copy");
     let script = "import os, shutil, sqlite3
 def tables(path): return sqlite3.connect(path).execute('select count(*) from sqlite_master').fetchone()[0]

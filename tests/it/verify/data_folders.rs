@@ -2,13 +2,13 @@
 
 use std::io::{Cursor, Write as _};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use sha2::{Digest as _, Sha256};
 use veritar_verify::{Outcome, Verdict};
 
 use crate::support::engine::{self, Engine};
-use crate::support::launch::text;
+use crate::support::launch::{text, tool};
 use crate::support::ports::port;
 use crate::support::{is_nightly, launch, pieces, program, verify_source, whole};
 use veritar_testkit::gzip;
@@ -102,7 +102,7 @@ fn folders_in_a_backup_are_backups_of_their_own() {
     extract(&containers::gitlab(), folder.path());
     extract(&containers::gitlab(), &folder.path().join("old"));
     // Nobody writes to it, so opening it would block.
-    assert!(Command::new("mkfifo").arg(folder.path().join("pipe")).status().unwrap().success());
+    assert!(tool("mkfifo").arg(folder.path().join("pipe")).status().unwrap().success());
     let path = folder.path().to_str().unwrap();
     let output = veritar(&[path]);
     assert!(output.status.code() == Some(0) && text(&output).contains("2 pass"), "{}", text(&output));
@@ -257,9 +257,9 @@ fn snapshots_encrypted_by_gpg_or_packed_by_zip_pass() {
     let (home, to, from) = (path(""), path("snapshot.db.gpg"), path("snapshot.db"));
     let encrypt =
         ["--homedir", &home, "--batch", "--pinentry-mode", "loopback", "--passphrase-file", &path("passphrase")];
-    let gpg = Command::new("gpg").args(encrypt).args(["--symmetric", "--output", &to, &from]).output().unwrap();
+    let gpg = tool("gpg").args(encrypt).args(["--symmetric", "--output", &to, &from]).output().unwrap();
     assert!(gpg.status.success(), "{}", text(&gpg));
-    let zip = Command::new("zip").args(["-j", &path("snapshot.zip"), &from]).output().unwrap();
+    let zip = tool("zip").args(["-j", &path("snapshot.zip"), &from]).output().unwrap();
     assert!(zip.status.success(), "{}", text(&zip));
     let output = veritar(&["--passphrase-file", &path("passphrase"), &to]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));

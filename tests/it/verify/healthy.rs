@@ -1,8 +1,8 @@
 //! Healthy applications, dumps of unknown writers and exports must pass, and their truncated forms must not.
 
-use crate::support::by_tier;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
+use crate::support::{by_tier, program, programs};
 
 const VERIFY: &str = "veritar verify --allow-unknown";
 const SITE: &str = "mkdir -p site; seq 3000 > site/index.php";
@@ -15,6 +15,9 @@ fn exit_as_member(shell: &Shell) -> i32 {
 /// `sqlite3` says whether the text is complete. The same rows are then written with MySQL's escapes.
 #[test]
 fn sql_of_an_unknown_writer_fails_exactly_if_it_ends_inside_a_row() {
+    if !program("sql_of_an_unknown_writer_fails_exactly_if_it_ends_inside_a_row", "sqlite3") {
+        return;
+    }
     let shell = Shell::new(SITE);
     for seed in 0..by_tier(5, 100) {
         let mut random = Random::new(seed);
@@ -42,6 +45,9 @@ fn sql_of_an_unknown_writer_fails_exactly_if_it_ends_inside_a_row() {
 
 #[test]
 fn only_evidence_excuses_a_member() {
+    if !program("only_evidence_excuses_a_member", "sqlite3") {
+        return;
+    }
     let row = "echo 'INSERT INTO t VALUES (1);'";
     let scripts = "echo 'ALTER TABLE t ADD y int;' | tee {1..9}.sql";
     let dump = "sqlite3 :memory: 'CREATE TABLE t AS SELECT 1' .dump";
@@ -72,6 +78,9 @@ fn only_evidence_excuses_a_member() {
 
 #[test]
 fn dumps_of_an_unknown_writer_form_a_series_with_a_census() {
+    if !program("dumps_of_an_unknown_writer_form_a_series_with_a_census", "sqlite3") {
+        return;
+    }
     let shell = Shell::new(
         r#"mkdir b; rows() { echo "CREATE TABLE $1 (x);"; sqlite3 :memory: ".mode insert $1" "SELECT value FROM generate_series(1, $2)"; }
         (rows orders 900; rows users 50) | tee b/shop-2030-01-0{1,2}.sql > b/shop-2030-01-03.sql
@@ -83,6 +92,9 @@ fn dumps_of_an_unknown_writer_form_a_series_with_a_census() {
 
 #[test]
 fn exports_pass_unless_they_are_truncated() {
+    if !programs("exports_pass_unless_they_are_truncated", &["sqlite3", "xmllint"]) {
+        return;
+    }
     let query = r#""SELECT value, 'a \"}],<b>' AS text FROM generate_series(1, 400)""#;
     let shell = Shell::new(&format!(
         "sqlite3 -json :memory: {query} > a.json; sqlite3 -csv -header :memory: {query} > a.csv
@@ -121,6 +133,9 @@ fn values_of_generated_columns_are_only_a_problem_for_mysql() {
 
 #[test]
 fn limits_admit_disk_images_and_large_records() {
+    if !program("limits_admit_disk_images_and_large_records", "zstd") {
+        return;
+    }
     let shell = Shell::new(&format!("{SITE}; tar -b 300 -cf a.tar site; seq 99999 > disk; truncate -s 20M disk"));
     shell.ok(&format!("{VERIFY} a.tar; tar -c disk | zstd | {VERIFY} --limit ratio-after-bytes=100K -"));
 }
@@ -128,6 +143,9 @@ fn limits_admit_disk_images_and_large_records() {
 #[test]
 #[ignore = "nightly: downloads packages"]
 fn web_applications_of_debian_pass() {
+    if !programs("web_applications_of_debian_pass", &["apt-get", "dpkg-deb"]) {
+        return;
+    }
     let shell = Shell::new("apt-get download -qq mediawiki zoneminder roundcube-core phpmyadmin cacti wordpress");
     shell.ok(&format!("for package in *.deb; do dpkg-deb --fsys-tarfile $package | {VERIFY} -; done"));
 }

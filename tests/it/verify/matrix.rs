@@ -16,8 +16,10 @@ use sha2::Digest as _;
 use veritar_core::{KnownSecrets, Secret};
 use veritar_verify::{Archive, Outcome, Verdict, verify, verify_inside};
 
-use crate::support::launch::veritar;
-use crate::support::{by_tier, corpus, is_nightly, options, program, root, secrets, verify_source, whole};
+use crate::support::launch::{tool, veritar};
+use crate::support::{
+    by_tier, corpus, is_nightly, options, program, root, secrets, verify_source, whole, with_programs,
+};
 use veritar_testkit::damage::{self, Damaged, Marks};
 use veritar_testkit::openpgp::{Chunks, Message};
 use veritar_testkit::products::{mke, pack};
@@ -252,7 +254,8 @@ struct Case {
 fn is_installed(name: &'static str) -> bool {
     static INSTALLED: OnceLock<Mutex<BTreeMap<&'static str, bool>>> = OnceLock::new();
     let mut installed = INSTALLED.get_or_init(Mutex::default).lock().unwrap();
-    *installed.entry(name).or_insert_with(|| program(TEST, name))
+    // A missing program is reported once, but each thread has to declare an installed one.
+    *installed.entry(name).or_insert_with(|| program(TEST, name)) && program(TEST, name)
 }
 
 /// Whether a program failed, and its output.
@@ -284,7 +287,7 @@ struct GpgHome(tempfile::TempDir);
 
 impl GpgHome {
     fn decrypt(&self, path: &Path) -> Command {
-        let mut command = Command::new("gpg");
+        let mut command = tool("gpg");
         command.args(["--batch", "--quiet", "--no-options", "--pinentry-mode", "loopback", "--homedir"]);
         command.arg(self.0.path()).arg("--passphrase-file").arg(corpus().join("passphrase")).arg("--decrypt").arg(path);
         command
@@ -293,7 +296,9 @@ impl GpgHome {
 
 impl Drop for GpgHome {
     fn drop(&mut self) {
-        let _ = Command::new("gpgconf").arg("--homedir").arg(self.0.path()).args(["--kill", "gpg-agent"]).status();
+        if is_installed("gpg") {
+            let _ = tool("gpgconf").arg("--homedir").arg(self.0.path()).args(["--kill", "gpg-agent"]).status();
+        }
     }
 }
 
@@ -303,9 +308,9 @@ fn unwrap(wrapper: &Wrapper, home: &GpgHome, path: &Path) -> (bool, Vec<u8>) {
         return run(&mut home.decrypt(path), None);
     }
     if wrapper.column == ZIP {
-        return run(Command::new(wrapper.read[0]).args(&wrapper.read[1..]).arg(path), None);
+        return run(tool(wrapper.read[0]).args(&wrapper.read[1..]).arg(path), None);
     }
-    run(Command::new(wrapper.read[0]).args(&wrapper.read[1..]), Some(&std::fs::read(path).unwrap()))
+    run(tool(wrapper.read[0]).args(&wrapper.read[1..]), Some(&std::fs::read(path).unwrap()))
 }
 
 fn message(content: &[u8]) -> Vec<u8> {
@@ -322,17 +327,26 @@ fn without_padding(mut zip: Vec<u8>) -> Vec<u8> {
     zip
 }
 
+fn has_programs(wrapper: &Wrapper) -> bool {
+    is_installed(wrapper.read[0]) && wrapper.write.is_none_or(|write| is_installed(write[0]))
+}
+
+/// Whether the programs for all columns are installed.
+pub fn has_all_columns() -> bool {
+    WRAPPERS.iter().all(has_programs)
+}
+
 /// The undamaged backup in each wrapper whose program is installed.
 fn wrap(tar: &[u8]) -> Vec<(&'static Wrapper, Vec<u8>)> {
     let mut wrapped = Vec::new();
     for wrapper in WRAPPERS {
-        if !is_installed(wrapper.read[0]) {
+        if !has_programs(wrapper) {
             println!("{TEST}: column {} skipped", wrapper.column);
             continue;
         }
         let bytes = match (wrapper.write, wrapper.column) {
-            (Some(write), ZIP) => without_padding(run(Command::new(write[0]).args(&write[1..]), Some(tar)).1),
-            (Some(write), _) => run(Command::new(write[0]).args(&write[1..]), Some(tar)).1,
+            (Some(write), ZIP) => without_padding(run(tool(write[0]).args(&write[1..]), Some(tar)).1),
+            (Some(write), _) => run(tool(write[0]).args(&write[1..]), Some(tar)).1,
             // gpg writes different bytes each time; the corpus has a message that it wrote.
             (None, "OpenPGP, gpg") => std::fs::read(corpus().join("kept/ucp-mke-3.4.5.tar.gpg")).unwrap(),
             (None, "age") => std::fs::read(root().join("tests/it/parts/age/ucp-mke-3.4.5.tar.age")).unwrap(),
@@ -383,7 +397,7 @@ fn python(paths: &[PathBuf]) -> Vec<bool> {
                   with tarfile.open(path) as archive:\n            archive.getnames()\n        print(0)\n    \
                   except Exception:\n        print(1)\n";
     let list: Vec<&str> = paths.iter().map(|path| path.to_str().unwrap()).collect();
-    let (failed, answers) = run(Command::new("python3").args(["-c", script]), Some(list.join("\n").as_bytes()));
+    let (failed, answers) = run(tool("python3").args(["-c", script]), Some(list.join("\n").as_bytes()));
     let answers: Vec<bool> = String::from_utf8(answers).unwrap().lines().map(|line| line == "1").collect();
     assert!(!failed && answers.len() == paths.len(), "python3 answered {} of {}", answers.len(), paths.len());
     answers
@@ -413,7 +427,7 @@ fn check(case: &Case, home: &GpgHome, tar: &[u8], good: &Outcome) -> Cell {
     let content = unwrapped.as_ref().map_or(bytes, |(_, content)| content);
     let list = || [("tar", "--list"), ("bsdtar", "-t")];
     let from_file = |(name, list): (&'static str, &str)| {
-        is_installed(name).then(|| run(Command::new(name).args([list, "--file"]).arg(&case.path), None).0)
+        is_installed(name).then(|| run(tool(name).args([list, "--file"]).arg(&case.path), None).0)
     };
     if case.damaged.column == ZIP {
         return Cell { own: unwrapped.map(|(failed, _)| failed), bsdtar: from_file(list()[1]), ..by_veritar_alone };
@@ -422,7 +436,7 @@ fn check(case: &Case, home: &GpgHome, tar: &[u8], good: &Outcome) -> Cell {
     let from_pipe = |(name, list): (&'static str, &str)| {
         // GNU tar detects compression in files, but needs the option for a pipe.
         let option = (zipped && name == "tar").then_some("--gzip");
-        is_installed(name).then(|| run(Command::new(name).args([list, "--file", "-"]).args(option), Some(content)))
+        is_installed(name).then(|| run(tool(name).args([list, "--file", "-"]).args(option), Some(content)))
     };
     let piped = from_pipe(list()[0]);
     let encrypted = case.wrapper.is_some_and(|wrapper| wrapper.write.is_none());
@@ -477,7 +491,7 @@ fn cells(folder: &Path) -> Vec<Cell> {
     let (next, results) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(2, usize::from).min(8) {
-            scope.spawn(|| {
+            scope.spawn(with_programs(|| {
                 loop {
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some(case) = cases.get(index) else { break };
@@ -485,7 +499,7 @@ fn cells(folder: &Path) -> Vec<Cell> {
                     let cell = check(case, &home, &tar, good);
                     results.lock().unwrap().insert(index, cell);
                 }
-            });
+            }));
         }
     });
     let mut cells: Vec<Cell> = results.into_inner().unwrap().into_values().collect();
@@ -523,7 +537,7 @@ fn python_path(case: &Case) -> PathBuf {
 /// The first line of the version message of a program.
 fn version(name: &'static str) -> Option<String> {
     let option = if name == "compress" { "-V" } else { "--version" };
-    let output = is_installed(name).then(|| Command::new(name).arg(option).stdin(Stdio::null()).output().unwrap())?;
+    let output = is_installed(name).then(|| tool(name).arg(option).stdin(Stdio::null()).output().unwrap())?;
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text).into_owned();
     Some(text.lines().find(|line| !line.trim().is_empty())?.trim().trim_matches('*').trim().to_owned())

@@ -1,11 +1,10 @@
 //! The same data gets the same verdict, wherever it lies: a table of contents, whole and damaged, and of places.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use veritar_verify::Verdict;
 
-use crate::support::launch::run;
+use crate::support::launch::{run, tool};
 use crate::support::members::add;
 use crate::support::{corpus, program, scratch, verify_file, verify_source, whole};
 use veritar_testkit::gzip;
@@ -78,7 +77,7 @@ fn database_with_log(test: &str) -> Option<Vec<Member>> {
     let commands = "pragma journal_mode = wal; create table goods(name); insert into goods values ('bread');\n\
                     .shell cp shop.db copy; cp shop.db-wal copy-wal\n";
     let script = format!("sqlite3 shop.db <<'END'\n{commands}END\n");
-    let output = Command::new("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
+    let output = tool("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let mut members = Vec::new();
     for (name, copy) in [("shop.db", "copy"), ("shop.db-wal", "copy-wal")] {

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::support::program;
 use crate::support::random::Random;
 use crate::support::shell::Shell;
 
@@ -12,6 +13,9 @@ fn report(shell: &Shell, arguments: &str) -> Value {
 
 #[test]
 fn deferred_members_fail_where_gzip_does() {
+    if !program("deferred_members_fail_where_gzip_does", "sqlite3") {
+        return;
+    }
     let mut random = Random::new(1);
     let mut script =
         "mkdir man; seq 300 | gzip > page; tee man/{1000..1799}.1.gz < page | tee man/{2000..2899}.1.gz > last
@@ -35,6 +39,9 @@ fn deferred_members_fail_where_gzip_does() {
 
 #[test]
 fn a_plain_dump_has_the_content_digest_of_its_compressed_copy() {
+    if !program("a_plain_dump_has_the_content_digest_of_its_compressed_copy", "sqlite3") {
+        return;
+    }
     let shell = Shell::new("sqlite3 :memory: 'CREATE TABLE t AS SELECT 1' .dump > a.sql; gzip -k a.sql");
     let expected = report(&shell, "a.sql.gz")["content"].take();
     assert!(expected["sha256"].is_string());
@@ -45,6 +52,9 @@ fn a_plain_dump_has_the_content_digest_of_its_compressed_copy() {
 
 #[test]
 fn skipped_zeros_of_zstd_are_in_the_content_and_its_checksum() {
+    if !program("skipped_zeros_of_zstd_are_in_the_content_and_its_checksum", "zstd") {
+        return;
+    }
     let mut random = Random::new(2);
     let mut part = || format!("seq {}; head -c {} /dev/zero;", random.below(9000), random.below(3 << 20));
     let shell = Shell::new(&format!("({}) > disk; tar -cf a.tar disk", (0..6).map(|_| part()).collect::<String>()));

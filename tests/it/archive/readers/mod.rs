@@ -9,11 +9,12 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdout, Stdio};
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::{EntryKind, hex, normalized};
 
+use crate::support::launch::tool;
 use crate::support::rows::Row;
 use crate::support::{program, root};
 
@@ -114,7 +115,7 @@ impl Readers {
         // Memory is much faster than a disk for thousands of small files.
         let memory = Path::new("/dev/shm");
         let folder = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.unwrap();
-        let mut helper = Command::new("python3")
+        let mut helper = tool("python3")
             .arg(root().join("tests/it/archive/readers/extract.py"))
             .env("LC_ALL", "C.UTF-8")
             .stdin(Stdio::piped())
@@ -176,7 +177,7 @@ impl Drop for Readers {
 fn run(command: &[&str], archive: &Path, target: &Path) -> String {
     std::fs::create_dir(target).unwrap();
     let (program, options) = command.split_first().unwrap();
-    let result = Command::new(program)
+    let result = tool(program)
         .args(options)
         .args(["-x", "-f"])
         .arg(archive)

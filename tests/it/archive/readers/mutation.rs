@@ -11,7 +11,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
@@ -20,6 +19,7 @@ use veritar_core::code::Severity;
 use veritar_verify::{Archive, HashAlgorithms, verify};
 
 use super::{Node, Readers, Restored, Tree, expected_tree};
+use crate::support::launch::tool;
 use crate::support::rows::read;
 use crate::support::{options, secrets, whole};
 use veritar_testkit::tarball::pax_records;
@@ -152,7 +152,7 @@ fn samples() -> Vec<Vec<Piece>> {
          python3 -c 'import tarfile
 for format in 0, 1, 2: tarfile.open(\"python-%d.tar\" % format, \"w\", format=format).add(\"d\")'"
     );
-    let made = Command::new("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
+    let made = tool("sh").args(["-c", &script]).current_dir(folder.path()).output().unwrap();
     let mut archives: Vec<_> = std::fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path()).collect();
     archives.retain(|path| path.extension().is_some_and(|extension| extension == "tar"));
     archives.sort();

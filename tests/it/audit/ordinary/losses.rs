@@ -8,7 +8,7 @@ use super::{AUDIT, audit, json_of};
 use crate::support::databases::{MARIADB, POSTGRES, SHOP, has_postgres};
 use crate::support::random::Random;
 use crate::support::shell::Shell;
-use crate::support::{by_tier, program};
+use crate::support::{by_tier, program, programs};
 
 /// Creates the directory `site`.
 const SITE: &str = r#"mkdir -p b site/{app,uploads,cache}; seq 30000 > site/app/code
@@ -23,6 +23,9 @@ fn lost_names(losses: &Value) -> Vec<&str> {
 
 #[test]
 fn an_audit_names_what_was_lost_and_nothing_else() {
+    if !program("an_audit_names_what_was_lost_and_nothing_else", "sqlite3") {
+        return;
+    }
     let dump_again = "sqlite3 wiki.db 'DELETE FROM authors' .dump > site/wiki-2030-01-03.sql; rm site/*.gz";
     let cases = [
         ("rm site/shop.db", Some("site/shop.db"), 1),
@@ -65,6 +68,9 @@ fn an_audit_names_what_was_lost_and_nothing_else() {
 
 #[test]
 fn stored_results_remember_a_loss_and_unread_members_are_none() {
+    if !program("stored_results_remember_a_loss_and_unread_members_are_none", "sqlite3") {
+        return;
+    }
     let shell = Shell::new(&format!(
         "{SITE}; tar -cf b/site-2030-01-03.tar site; {AUDIT} --results r; mv b/* b/site-2030-01-04.tar"
     ));
@@ -78,6 +84,9 @@ fn stored_results_remember_a_loss_and_unread_members_are_none() {
 
 #[test]
 fn an_encrypted_series_keeps_the_last_copy_without_naming_it() {
+    if !program("an_encrypted_series_keeps_the_last_copy_without_naming_it", "sqlite3") {
+        return;
+    }
     let backup = "veritar backup command --name app --path site --to b --passphrase-file key --keep-last 1";
     let shell = Shell::new(&format!("{SITE}; (umask 077; seq 9999 | md5sum > key); {backup}"));
     shell.ok("sqlite3 site/shop.db 'DROP TABLE customers'");
@@ -113,6 +122,9 @@ fn retention_keeps_five_archives_for_directories_and_announces_the_next_to_go() 
 
 #[test]
 fn receipts_without_a_census_do_not_cost_the_last_copy() {
+    if !programs("receipts_without_a_census_do_not_cost_the_last_copy", &["sqlite3", "python3"]) {
+        return;
+    }
     let backup = "veritar backup command --name app --path site --to b --unencrypted";
     let forget = r#"python3 -c 'import json, sys
 receipt = json.load(open(sys.argv[1])); del receipt["baseline"]; json.dump(receipt, open(sys.argv[1], "w"))
@@ -128,6 +140,9 @@ receipt = json.load(open(sys.argv[1])); del receipt["baseline"]; json.dump(recei
 
 #[test]
 fn a_few_new_files_do_not_end_a_loss() {
+    if !program("a_few_new_files_do_not_end_a_loss", "sqlite3") {
+        return;
+    }
     let backup = "veritar backup command --name app --path site --to b --unencrypted --keep-last 1";
     let shell = Shell::new(&format!("{SITE}; {backup}; mv site/uploads away; {backup}; mkdir site/uploads"));
     for (change, archives) in [("seq 9 | tee site/uploads/new{1..5}", 2), ("mv away/* site/uploads", 1)] {

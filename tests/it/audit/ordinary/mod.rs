@@ -14,8 +14,8 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
-use crate::support::at;
 use crate::support::shell::Shell;
+use crate::support::{at, program};
 
 /// Defines `night NAME...`, which writes a tar of the directory `data` under each name in the directory `b`.
 const NIGHT: &str = r#"night() { for name; do mkdir -p "$(dirname "b/$name")"; tar -czf "b/$name" data; done; }"#;
@@ -220,6 +220,9 @@ fn stored_results_reports_and_rehearsals_apply_to_series() {
 
 #[test]
 fn every_format_has_the_series() {
+    if !program("every_format_has_the_series", "openssl") {
+        return;
+    }
     let shell = Shell::new(
         "mkdir b data; seq 9000 > data/orders; tar -czf b/shop.tgz data; tar -czf b/wiki.tgz data
          umask 077; openssl genpkey -algorithm ed25519 -out key",

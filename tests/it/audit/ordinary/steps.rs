@@ -3,7 +3,7 @@
 use crate::support::databases::{FOLLOW, MARIADB, POSTGRES, SHOP, has_postgres};
 use crate::support::ports::port;
 use crate::support::shell::Shell;
-use crate::support::{by_tier, program};
+use crate::support::{by_tier, program, programs};
 
 fn run(script: &str) -> String {
     Shell::new("mkdir b").ok(&format!("{FOLLOW}\n{script}"))
@@ -143,7 +143,7 @@ fn no_spelling_of_a_database_lets_a_dump_overwrite_it() {
 #[test]
 #[ignore = "nightly: starts three etcd servers"]
 fn an_etcd_snapshot_comes_back() {
-    if !program("an_etcd_snapshot_comes_back", "etcd") {
+    if !programs("an_etcd_snapshot_comes_back", &["etcd", "etcdctl"]) {
         return;
     }
     let (client, peer) = (port(), port());

@@ -2,12 +2,13 @@
 
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use veritar_backup::{ArchiveEncoding, Compression, Encryption, SeipdVersion};
 use veritar_core::Secret;
 
 use super::{COMPRESSIONS, Shared, assert_decodes, by_certificates, encoded, is_complete};
+use crate::support::launch::tool;
 use crate::support::openpgp::{Gpg, known, noise};
 use crate::support::{by_tier, is_nightly, program};
 
@@ -19,7 +20,7 @@ fn with_passphrase(compression: Compression) -> ArchiveEncoding {
 
 fn run(program: &str, arguments: &[&str], input: &Path) -> Output {
     let input = std::fs::File::open(input).unwrap();
-    Command::new(program).args(arguments).stdin(Stdio::from(input)).stderr(Stdio::piped()).output().unwrap()
+    tool(program).args(arguments).stdin(Stdio::from(input)).stderr(Stdio::piped()).output().unwrap()
 }
 
 #[test]

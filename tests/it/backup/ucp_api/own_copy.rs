@@ -1,14 +1,13 @@
 //! The file that UCP wrote is removed after the archive was published, and never before.
 
 use std::path::PathBuf;
-use std::process::Command;
 use std::sync::{Arc, OnceLock};
 
 use veritar_core::Secret;
 
 use super::{Hook, NODE, STATUS, Setup, archive, assert_contains, command, encrypted_archive, no_hook, typed};
-use crate::support::launch::wrapper;
-use crate::support::{corpus, program};
+use crate::support::launch::{tool, wrapper};
+use crate::support::{corpus, programs};
 
 const FILE: &str = "ucp-3.4.5-127.0.0.1-1631549510.tar";
 
@@ -75,14 +74,14 @@ fn kept_if_the_backup_failed() {
 #[test]
 fn reported_if_it_cannot_be_removed() {
     let test = "ucp_api::own_copy::reported_if_it_cannot_be_removed";
-    if !program(test, "unshare") {
+    if !programs(test, &["unshare", "mount"]) {
         return;
     }
     let setup = Setup::new(&archive(), no_hook());
     setup.ucp.ucp().polls = 0;
     let directory = setup.ucp_dir.to_str().unwrap().to_owned();
     let mount = "mount --bind \"$0\" \"$0\" && mount -o remount,ro,bind \"$0\"";
-    let can_mount = Command::new("unshare").args(["--mount", "sh", "-c", mount, &directory]).output().unwrap();
+    let can_mount = tool("unshare").args(["--mount", "sh", "-c", mount, &directory]).output().unwrap();
     if !can_mount.status.success() {
         println!("skipped {test}: mounting is not allowed here");
         return;

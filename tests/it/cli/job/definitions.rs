@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::project::examples::commands_in;
-use crate::support::launch::{run, veritar};
-use crate::support::{at, passphrase, scratch};
+use crate::support::launch::{run, tool, veritar};
+use crate::support::{at, passphrase, scratch, search_path_with};
 
 #[test]
 #[ignore = "nightly: runs the commands of every job"]
@@ -161,8 +161,8 @@ fn the_script_for_a_swarm_prints_only_the_verdict() {
     }
     let (code, script, _) = run(&["job", "swarm", "/backups", "--results", "/results"]);
     assert_eq!(code, 0);
-    let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
-    let output = Command::new("bash").args(["-c", &script]).env("PATH", path).output().unwrap();
+    let path = search_path_with(folder.path());
+    let output = tool("bash").args(["-c", &script]).env("PATH", path).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     assert_eq!((output.status.code(), &*text(output.stdout), &*text(output.stderr)), (Some(1), "NOT READY\n", ""));
 }
@@ -176,7 +176,7 @@ fn the_script_for_a_swarm_is_valid() {
     let (code, script, _) = run(&[&audit[..], &["--passphrase-file", &passphrase, "--format", "json"]].concat());
     assert_eq!(code, 0);
     assert!(!script.contains(fs::read_to_string(&passphrase).unwrap().trim()), "{script}");
-    assert!(Command::new("bash").args(["-n", "-c", &script]).status().unwrap().success(), "{script}");
+    assert!(tool("bash").args(["-n", "-c", &script]).status().unwrap().success(), "{script}");
     for (option, value) in
         [("--passphrase-command", "cat pw"), ("--report", "json=x"), ("--partition", "1/2"), ("--rules", "no-such")]
     {

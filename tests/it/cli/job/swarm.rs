@@ -6,18 +6,18 @@
 use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::audit::shared::remove_times;
-use crate::support::launch::{VERITAR, run};
+use crate::support::launch::{VERITAR, run, tool};
 use crate::support::{at, passphrase, program, scratch};
 
 /// Runs a shell command, and returns its output; `None` if it fails.
 fn sh(command: &str) -> Option<String> {
-    let output = Command::new("bash").args(["-c", command]).stderr(Stdio::null()).output().unwrap();
+    let output = tool("bash").args(["-c", command]).stderr(Stdio::null()).output().unwrap();
     output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
 }
 
@@ -68,7 +68,7 @@ impl Swarm {
             "hostname node-{node}; dockerd --data-root {folder}/data --exec-root {folder}/exec --pidfile {folder}/pid \
              --cgroup-parent /{id} --host unix://{folder}/socket >{folder}/log 2>&1 & wait"
         );
-        let mut command = Command::new("nsenter");
+        let mut command = tool("nsenter");
         command.arg(format!("--net=/run/netns/{id}-{node}"));
         command.args([
             "unshare",
@@ -155,7 +155,7 @@ fn write_archives(folder: &Path, count: usize) {
     header.set_path("zeros").unwrap();
     header.set_size(160 << 20);
     header.set_cksum();
-    let mut zstd = Command::new("zstd");
+    let mut zstd = tool("zstd");
     zstd.args(["--quiet", "--long=27", "-o"]).arg(folder.join("window.tar.zst"));
     let mut zstd = zstd.stdin(Stdio::piped()).spawn().unwrap();
     let mut input = zstd.stdin.take().unwrap();
@@ -199,7 +199,7 @@ fn a_swarm_finds_what_one_machine_finds() {
     let (code, script, errors) = run(&[&job[..], &[results.to_str().unwrap()], &audit].concat());
     assert_eq!(code, 0, "{errors}");
     let started = Instant::now();
-    let mut command = Command::new("bash");
+    let mut command = tool("bash");
     command.args(["-c", &script]).env("DOCKER_HOST", swarm.host(0)).stdout(Stdio::piped()).stderr(Stdio::piped());
     // Of two jobs with the same name that start at the same moment, one runs.
     let jobs = [(); 2].map(|()| command.spawn().unwrap());

@@ -4,7 +4,7 @@ use crate::support::launch::{path_with_veritar, text, wrapper};
 use crate::support::{corpus, is_root, program, root, scratch};
 
 fn run_site(script: &str) {
-    let programs = ["dockerd", "docker", "docker-registry", "ip", "busybox", "strip"];
+    let programs = ["dockerd", "docker", "docker-registry", "ip", "busybox", "strip", "pgrep", "perl"];
     if !is_root() || !programs.iter().all(|name| program(script, name)) {
         println!("skipped {script}: it needs root and Docker");
         return;

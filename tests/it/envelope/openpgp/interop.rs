@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -25,6 +25,7 @@ use veritar_envelope::{TrustPolicy, detect_message};
 use veritar_io::MemorySource;
 
 use crate::support::by_tier;
+use crate::support::launch::tool;
 use crate::support::openpgp::{Gpg, bytes, corpora, files, read_with_policy};
 
 const TRAILING: &str = "trailing data is an error for veritar";
@@ -211,7 +212,7 @@ fn reads_what_gpg_reads() {
     let keys = secret_keys(&folder);
     let run = |passphrase: &str, arguments: &[&str], input: &Path| {
         let mut gpg = {
-            let mut command = Command::new("gpg");
+            let mut command = tool("gpg");
             command.arg("--homedir").arg(gpg.home.path());
             command
         };
@@ -352,7 +353,7 @@ fn reads_unusual_armor_as_gpg_does() {
             let file = gpg.home.path().join("armored");
             std::fs::write(&file, &text).unwrap();
             let arguments = ["--batch", "--quiet", "--no-options", "--decrypt"];
-            let output = Command::new("gpg").arg("--homedir").arg(gpg.home.path()).args(arguments).arg(&file).output();
+            let output = tool("gpg").arg("--homedir").arg(gpg.home.path()).args(arguments).arg(&file).output();
             let output = output.unwrap();
             let reads = output.status.success() && output.stdout.starts_with(plain);
             if reads != (expected == GpgResult::Reads) {

@@ -1,7 +1,6 @@
 //! Padding, markers and unknown packets, which readers must ignore (RFC 9580, sections 4.3, 5.8 and 5.14).
 
 use std::io::Write as _;
-use std::process::Command;
 
 use sequoia_openpgp::Profile;
 use sequoia_openpgp::policy::StandardPolicy;
@@ -12,6 +11,7 @@ use veritar_core::KnownSecrets;
 use veritar_core::code::Severity;
 
 use crate::envelope::openpgp::signatures::{cert, generate};
+use crate::support::launch::tool;
 use crate::support::openpgp::{ReadResult, assert_complete, known, noise, read, secret};
 use crate::support::program;
 use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal, packet};
@@ -125,7 +125,7 @@ fn reads_messages_of_sq_with_its_defaults() {
     std::fs::write(path("plain"), &plain).unwrap();
     // The option was renamed in version 0.31.
     let is_written = ["--recipient-cert", "--recipient-file", "--for-file"].iter().any(|option| {
-        let mut command = Command::new("sq");
+        let mut command = tool("sq");
         command.arg("encrypt").arg(option).arg(path("cert.pgp")).arg("--output").arg(path("message"));
         command.arg(path("plain")).output().unwrap().status.success()
     });

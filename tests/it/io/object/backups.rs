@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::proxy::{Fault, Proxy};
 use super::{run, servers};
+use crate::support::launch::tool;
 use crate::support::{at, passphrase, program, scratch};
 
 /// Unpacks the storage of registry 2.8.2 into `folder`, and returns its path.
@@ -26,7 +27,7 @@ fn backups_are_published_in_a_store() {
         run(&server, &server.address, &[&command[..], &["--passphrase-file", &passphrase], options].concat())
     };
     let names = || {
-        let found = std::process::Command::new(std::env::current_exe().unwrap())
+        let found = tool(std::env::current_exe().unwrap())
             .args(["io::object::backups::print_names", "--exact", "--ignored", "--nocapture"])
             .envs(server.environment.clone())
             .env(super::URL, format!("{TARGET}/"))
@@ -110,8 +111,7 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
     let shell = |script: &str| {
         let curl = "curl --fail --silent --show-error --aws-sigv4 aws:amz:us-east-1:s3 --user key:hidden-secret";
         let script = script.replace("curl", curl).replace("BUCKET", &format!("http://{}/backups", server.address));
-        let output =
-            std::process::Command::new("sh").args(["-e", "-c", &script]).current_dir(&folder).output().unwrap();
+        let output = tool("sh").args(["-e", "-c", &script]).current_dir(&folder).output().unwrap();
         assert!(output.status.success(), "{script}: {output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
@@ -137,8 +137,8 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
 fn archives_can_be_locked() {
     const TEST: &str = "archives_can_be_locked";
     let Some(server) = servers::seaweed(TEST) else { return };
-    if std::process::Command::new("curl").arg("--version").output().is_err() {
-        return crate::support::report_missing_program(TEST, "curl");
+    if !program(TEST, "curl") {
+        return;
     }
     let folder = scratch();
     let storage = storage(folder.path());
@@ -152,7 +152,7 @@ fn archives_can_be_locked() {
     };
     let curl = |method: &str, path: &str, options: &[&str]| {
         let url = format!("http://{}/{path}", server.address);
-        let mut command = std::process::Command::new("curl");
+        let mut command = tool("curl");
         command.args(["--silent", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", "key:hidden-secret"]);
         let answer = command.args(["--request", method, &url]).args(options).output().unwrap();
         String::from_utf8(answer.stdout).unwrap()

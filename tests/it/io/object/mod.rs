@@ -7,7 +7,6 @@ mod servers;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use servers::{SECRET, Server};
 use veritar::ObjectUrl;
 
 use crate::audit::shared::{remove_times, verified};
-use crate::support::launch::veritar;
+use crate::support::launch::{tool, veritar};
 use crate::support::{at, by_tier, corpus, passphrase, scratch};
 use crate::verify::places::{Content, contents};
 
@@ -26,7 +25,7 @@ const URL: &str = "VERITAR_TEST_URL";
 
 /// Runs a test of this module in a new process, with the credentials of a store.
 fn run_with_store(server: &Server, test: &str, url: &str) {
-    let mut command = Command::new(std::env::current_exe().unwrap());
+    let mut command = tool(std::env::current_exe().unwrap());
     command.args([&format!("io::object::{test}"), "--exact", "--ignored", "--nocapture"]);
     let output = command.envs(server.environment.clone()).env(URL, url).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
@@ -342,7 +341,7 @@ fn faults_never_change_a_verdict(server: &Server) {
     assert!(code == 4 && out.contains("incomplete listing"), "{code} {out}{error}");
     let environment = server.environment.clone();
     let replace = move || {
-        let mut command = Command::new(std::env::current_exe().unwrap());
+        let mut command = tool(std::env::current_exe().unwrap());
         command.args(["io::object::an_object_is_replaced", "--exact", "--ignored"]);
         assert!(command.envs(environment.clone()).env(URL, LARGE).output().unwrap().status.success());
     };

@@ -5,10 +5,10 @@ mod programs;
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
-use crate::support::launch::{path_with_veritar, wrapper};
-use crate::support::{at, passphrase, program, root, scratch};
+use crate::support::launch::{path_with_veritar, tool, wrapper};
+use crate::support::{at, passphrase, python_modules, root, scratch};
 
 /// Schemas of others. `.ci/run` downloads them.
 const WHEELS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/schemas");
@@ -67,16 +67,12 @@ fn workflows_are_valid_and_call_the_lists_of_checks() {
 /// Checks a file against the schema of the program that reads it, and returns its commands, one a line. `None` if
 /// `test` is skipped.
 pub fn commands_in(file: &Path, test: &str) -> Option<String> {
-    if !program(test, "python3") {
+    if !python_modules(test, &["jsonschema", "yaml"]) {
         return None;
     }
     let read = root().join("tests/it/project/examples/read.py");
-    let output = Command::new("python3").arg(read).arg(file).arg(WHEELS).output().unwrap();
+    let output = tool("python3").arg(read).arg(file).arg(WHEELS).output().unwrap();
     let complaint = String::from_utf8_lossy(&output.stderr);
-    if complaint.contains("ModuleNotFoundError") {
-        println!("skipped {test}: python3 needs the modules jsonschema and yaml");
-        return None;
-    }
     assert!(output.status.success(), "{}: {complaint}", file.display());
     if !complaint.is_empty() {
         println!("skipped a part of {test}: {complaint}");

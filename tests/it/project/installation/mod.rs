@@ -1,7 +1,7 @@
 //! The install script, the GitHub action and the GitLab template, with a release on a loopback server.
 
 use crate::support::shell::Shell;
-use crate::support::{program, root};
+use crate::support::{programs, python_modules, root};
 
 /// Serves a release at `$url`. Its program is a script that starts the one under test, which is slow to compress.
 const RELEASE: &str = r#"
@@ -26,7 +26,7 @@ fn exit_codes(script: &str) -> String {
 
 #[test]
 fn only_an_unchanged_download_is_installed() {
-    if !program("only_an_unchanged_download_is_installed", "curl") {
+    if !programs("only_an_unchanged_download_is_installed", &["awk", "curl", "python3"]) {
         return;
     }
     let codes = exit_codes(
@@ -43,8 +43,9 @@ fn only_an_unchanged_download_is_installed() {
 
 #[test]
 fn the_action_and_the_template_install_and_verify() {
-    if Shell::new("").run("python3 -c 'import yaml'; command -v curl").0 != 0 {
-        return println!("skipped the_action_and_the_template_install_and_verify: it needs curl and Python's yaml");
+    const TEST: &str = "the_action_and_the_template_install_and_verify";
+    if !programs(TEST, &["awk", "curl"]) || !python_modules(TEST, &["yaml"]) {
+        return;
     }
     let codes = exit_codes(
         r#"

@@ -8,6 +8,9 @@ import tempfile
 
 import yaml
 
+# A runner does not have veritar before the steps install it.
+BASE_PATH = ":".join(directory for directory in os.get_exec_path() if not pathlib.Path(directory, "veritar").exists())
+
 
 def run(script, variables):
     done = subprocess.run(["bash", "-eo", "pipefail", "-c", script], env={**os.environ, **variables})
@@ -23,7 +26,7 @@ def run_action(action, given, temporary):
     for step in action["runs"]["steps"]:
         variables = {name: values[re.fullmatch(r"\$\{\{ (\S+) }}", text)[1]] for name, text in step["env"].items()}
         variables.update(RUNNER_TEMP=temporary, GITHUB_PATH=paths, GITHUB_ACTION_PATH=file.parent)
-        run(step["run"], {**variables, "PATH": ":".join([*paths.read_text().splitlines(), os.defpath])})
+        run(step["run"], {**variables, "PATH": ":".join([*paths.read_text().splitlines(), BASE_PATH])})
 
 
 file = pathlib.Path(sys.argv[1])
@@ -33,4 +36,4 @@ if "runs" in document:
     with tempfile.TemporaryDirectory() as temporary:
         run_action(document, given, temporary)
 else:
-    run("\n".join(document[".veritar"]["script"]), {**given, "PATH": os.defpath})
+    run("\n".join(document[".veritar"]["script"]), {**given, "PATH": BASE_PATH})

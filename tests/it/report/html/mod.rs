@@ -2,13 +2,14 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::support::launch::tool;
 use crate::support::shell::Shell;
 use crate::support::{corpus, launch, program};
 
@@ -42,7 +43,7 @@ fn problems(page: &Path, checks: &str) -> Vec<String> {
     let copy = folder.path().join("page.html");
     std::fs::write(&copy, text).unwrap();
 
-    let mut browser = Command::new("chromium");
+    let mut browser = tool("chromium");
     browser.args([
         "--headless",
         "--disable-gpu",

@@ -296,6 +296,9 @@ fn files_that_were_added_or_changed_after_a_kill_are_kept() {
 fn nothing_is_left_on_a_file_system_that_is_really_full() {
     let test = "nothing_is_left_on_a_file_system_that_is_really_full";
     let site = Site::new();
+    if !program(test, "mount") {
+        return;
+    }
     if site.run("mkdir disk; unshare --mount mount -t tmpfs test disk").code != Some(0) {
         return println!("skipped {test}: a tmpfs cannot be mounted here");
     }

@@ -7,8 +7,10 @@ use serde_json::Value;
 use super::site::{Run, Site, has_root, program_path};
 use super::tree::{Tree, now};
 use crate::support::engine::Engine;
+use crate::support::launch::tool;
 use crate::support::openpgp::{Gpg, files};
 use crate::support::{by_tier, corpora, corpus, is_nightly, passphrase, program};
+use crate::verify::gallery::declare_shared_programs;
 
 const GALLERY_CONTENT: &str = include_str!("../gallery/content.sh");
 const GALLERY_ARCHIVES: &str = include_str!("../gallery/archives.txt");
@@ -161,10 +163,11 @@ fn the_gallery_is_extracted_as_by_gnu_tar_and_bsdtar() {
     let gpg = "gpg --batch --yes --quiet --trust-model always --pinentry-mode loopback --passphrase-file passphrase";
     let shell = |script: &str| {
         let is_veritar = script.contains("$veritar");
-        let mut command = if is_veritar { gallery.command("sh") } else { std::process::Command::new("sh") };
+        let mut command = if is_veritar { gallery.command("sh") } else { tool("sh") };
         command.args(["-c", script, "sh"]).current_dir(gallery.root()).env("GNUPGHOME", &gpg_home).env("gpg", gpg);
         command
     };
+    declare_shared_programs(test);
     assert!(shell(GALLERY_CONTENT).arg(corpus()).output().unwrap().status.success());
 
     for (number, section) in GALLERY_ARCHIVES.split("\n[").skip(1).enumerate() {

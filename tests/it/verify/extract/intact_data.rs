@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::support::random::Random;
 use crate::support::shell::Shell;
-use crate::support::{at, by_tier, is_root, program};
+use crate::support::{at, by_tier, is_root, program, programs};
 
 const TREE: &str = "mkdir -p s/d; for n in 1 2 3 4; do seq $n 7 9000 | tee s/f$n | tac > s/d/g$n; done
     chmod 777 s/f1; chmod 600 s/f2; ln -s f1 s/soft; ln s/f3 s/hard; (cd s/d; zip -q ../inner.zip g1)
@@ -132,6 +132,9 @@ os.remove(f"s/{damaged}")
 
 #[test]
 fn a_damaged_zip_member_does_not_hide_later_ones() {
+    if !program("a_damaged_zip_member_does_not_hide_later_ones", "python3") {
+        return;
+    }
     let shell = Shell::new(":");
     shell.write("overrun.py", OVERRUN.as_bytes());
     for seed in 0..by_tier(9, 60) {
@@ -182,6 +185,10 @@ with zipfile.ZipFile(sys.stdout.buffer, \"w\", zipfile.ZIP_DEFLATED, compresslev
 
 #[test]
 fn the_command_that_a_failure_recommends_gets_the_files() {
+    // Without one of these programs, tar finds nothing in the archives of its format, and the test is less strict.
+    for name in ["bzip2", "compress", "lzip", "xz", "zstd"] {
+        let _ = program("a part of the_command_that_a_failure_recommends_gets_the_files", name);
+    }
     let shell = Shell::new(&format!("install -m 600 {} passphrase", at("passphrase")));
     let archives = shell.ok(&format!("find {} -maxdepth 1 -type f ! -name '*.expect' | sort", at("bad")));
     let (mut followed, mut problems) = (0, Vec::new());
@@ -219,6 +226,9 @@ fn unknown_content_is_decoded() {
 
 #[test]
 fn zip_files_keep_their_members() {
+    if !programs("zip_files_keep_their_members", &["zip", "python3"]) {
+        return;
+    }
     let shell = Shell::new(TREE);
     shell.write("app.db", &veritar_testkit::products::containers::snapshot());
     shell.ok("zip -q a.zip app.db s/f1; gzip < a.zip | veritar extract - --to out; cmp {,out/}app.db; cmp {,out/}s/f1");
@@ -232,6 +242,9 @@ data = open("w.zip", "rb").read().replace(b"Men#\\B#", b"Men\x81\\B\x81"); open(
 
 #[test]
 fn members_are_selected_and_parts_are_not_taken_alone() {
+    if !program("members_are_selected_and_parts_are_not_taken_alone", "zip") {
+        return;
+    }
     let shell = Shell::new(&format!("{TREE}; tar -cf a.tar s"));
     assert_eq!(shell.ok("veritar extract -q a.tar --to out --only 'g*' --exclude 'g[12]'; ls out/s/d"), "g3\ng4\n");
     let report = shell.fails("cd s/d; tar -cPf up.tar ../f1; veritar extract up.tar --to out", 1, &[]);
@@ -245,7 +258,7 @@ fn members_are_selected_and_parts_are_not_taken_alone() {
 
 #[test]
 fn owners_whiteouts_and_inherited_lists() {
-    if !is_root() || !program("extract::intact_data", "setfacl") {
+    if !is_root() || !programs("extract::intact_data", &["setfacl", "zip"]) {
         return;
     }
     let shell =
@@ -261,11 +274,16 @@ fn owners_whiteouts_and_inherited_lists() {
 
 #[test]
 fn empty_mount_points_receive_their_files() {
+    if !program("empty_mount_points_receive_their_files", "zip") {
+        return;
+    }
     let shell = Shell::new(&format!("{TREE}; chmod 710 s/d; tar -cf a.tar s; umask 022; mkdir -p out/s/d out/proc"));
     let script = "head -c 9000 a.tar | veritar extract - --to out || find out | wc -l | grep -x 4
         veritar extract a.tar --to out; diff -r s out/s; tar -df a.tar -C out; rmdir out/proc";
-    match shell.run("unshare -m mount -t tmpfs none out/s/d").0 {
-        0 => shell.ok(&format!("unshare -m bash -ec 'mount -t tmpfs none out/s/d; {script}'")),
-        _ => shell.ok(script),
-    };
+    let has_mount = program("empty_mount_points_receive_their_files", "mount");
+    if has_mount && shell.run("unshare -m mount -t tmpfs none out/s/d").0 == 0 {
+        shell.ok(&format!("unshare -m bash -ec 'mount -t tmpfs none out/s/d; {script}'"));
+    } else {
+        shell.ok(script);
+    }
 }

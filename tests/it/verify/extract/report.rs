@@ -7,7 +7,7 @@ use veritar_verify::document::ExtractionReport;
 
 use super::site::{NONE, Site};
 use crate::support::digest::sha256;
-use crate::support::{is_nightly, program};
+use crate::support::{is_nightly, python_modules};
 
 const VALIDATE: &str = "
 import json, sys
@@ -54,15 +54,12 @@ fn every_kind_of_json_report_follows_the_schema() {
         json!({"files": 1, "directories": 1, "links": 2, "others": 1, "content_bytes": 7})
     );
 
-    if !is_nightly() || !program("every_kind_of_json_report_follows_the_schema", "python3") {
+    if !is_nightly() || !python_modules("every_kind_of_json_report_follows_the_schema", &["jsonschema"]) {
         return;
     }
     site.write("reports", Value::from(reports).to_string());
     site.write("validate.py", VALIDATE);
     let run = site.run("\"$veritar\" schema extract > schema; python3 validate.py");
-    if run.text.contains("ModuleNotFoundError") {
-        return println!("skipped the validation of extraction reports: python3 has no module jsonschema");
-    }
     run.assert(0, &NONE);
 }
 

@@ -41,7 +41,7 @@ if command -v gpg > /dev/null; then
     mkdir -m 700 "$GNUPGHOME"
     gpg='gpg --batch --quiet'
     $gpg --passphrase '' --quick-generate-key gallery@example.org rsa2048 default never 2> /dev/null
-    key=$($gpg --list-keys --with-colons | awk -F: '/^fpr/ { print $10; exit }')
+    key=$($gpg --list-keys --with-colons | grep ^fpr | head -n 1 | cut -d: -f10)
     $gpg --passphrase '' --quick-add-key "$key" rsa2048 encr never
     $gpg --armor --export > certificate.asc
     $gpg --armor --export-secret-keys > secret.asc

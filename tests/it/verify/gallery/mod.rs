@@ -16,8 +16,8 @@ use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 use crate::support::engine::Engine;
-use crate::support::launch::{VERITAR, wrapper};
-use crate::support::{corpus, is_nightly, options, program, root, secrets};
+use crate::support::launch::{VERITAR, tool, wrapper};
+use crate::support::{corpus, is_nightly, options, program, root, secrets, with_programs};
 
 const TEST: &str = "gallery";
 const CONTENT: &str = include_str!("content.sh");
@@ -28,6 +28,13 @@ const OTHER_FORMAT: [&str; 2] = ["source/other-archive", "mangled/openssl-enc"];
 
 /// Writers that are tried every day: veritar has failed healthy archives by them before.
 const EVERY_DAY: [&str; 4] = ["GNU tar", "bsdtar", "Python", "node"];
+
+/// Declares the programs that single commands of several writers use. If one is missing, these archives are not made.
+pub fn declare_shared_programs(test: &str) {
+    for name in ["gpg", "fakeroot", "bzip2", "compress", "lzip", "zstd"] {
+        let _ = program(test, name);
+    }
+}
 
 /// A program that writes archives.
 struct Writer {
@@ -57,7 +64,7 @@ fn shell(folder: &Path, script: &str) -> Command {
     let home = folder.join("gnupg");
     let gpg = "gpg --batch --yes --quiet --trust-model always --pinentry-mode loopback --passphrase-file passphrase";
     // Other writers keep the environment, because they need the locale and their own installations.
-    let mut command = if script.contains("$veritar") { wrapper("sh") } else { Command::new("sh") };
+    let mut command = if script.contains("$veritar") { wrapper("sh") } else { tool("sh") };
     command.args(["-c", script, "sh"]).current_dir(folder).stdin(Stdio::null());
     command.env("GNUPGHOME", home).env("gpg", gpg).env("veritar", VERITAR);
     command
@@ -204,13 +211,14 @@ fn page(writers: &[(&Writer, Vec<Entry>)]) -> String {
 #[test]
 fn healthy_archives_of_many_programs_pass() {
     let folder = tempfile::tempdir().unwrap();
+    declare_shared_programs(TEST);
     let made = shell(folder.path(), CONTENT).arg(corpus()).output().unwrap();
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     let writers = writers();
     let (next, found) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     std::thread::scope(|scope| {
         for _ in 0..4 {
-            scope.spawn(|| {
+            scope.spawn(with_programs(|| {
                 while let Some((index, writer)) = writers.iter().enumerate().nth(next.fetch_add(1, Ordering::Relaxed)) {
                     let test = format!("{TEST}, {}", writer.name);
                     if writer.programs.iter().all(|name| program(&test, name)) {
@@ -218,7 +226,7 @@ fn healthy_archives_of_many_programs_pass() {
                         found.lock().unwrap().push((index, results));
                     }
                 }
-            });
+            }));
         }
     });
     let _ = shell(folder.path(), "gpgconf --kill all").status();

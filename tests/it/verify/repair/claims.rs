@@ -13,7 +13,7 @@ use veritar_verify::{
 
 use super::PASSPHRASE;
 use super::stack::{Case, Damage, Layer, Members};
-use crate::support::{by_tier, scratch, whole};
+use crate::support::{by_tier, scratch, whole, with_programs};
 
 const BLOCK: usize = 512;
 
@@ -151,7 +151,8 @@ fn repaired_and_proved_are_never_wrong() {
     let threads = std::thread::available_parallelism().unwrap().get();
     let try_share = |thread: usize| seeds.clone().skip(thread).step_by(threads).map(try_seed).collect::<Vec<_>>();
     let results: Vec<_> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|thread| scope.spawn(move || try_share(thread))).collect();
+        let workers: Vec<_> =
+            (0..threads).map(|thread| scope.spawn(with_programs(move || try_share(thread)))).collect();
         workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
     });
 

@@ -9,14 +9,10 @@ use serde_json::Value;
 use super::{GPG, REPAIR, folder, small_tar};
 use crate::support::launch::veritar;
 use crate::support::random::Random;
-use crate::support::{at, program, root};
+use crate::support::{at, program, programs, root};
 use crate::verify::parity::{Folder, noise};
 use veritar_testkit::mangled::crlf;
 use veritar_testkit::tarball::Tarball;
-
-fn has_programs(test: &str, names: &[&str]) -> bool {
-    names.iter().all(|name| program(test, name))
-}
 
 /// The exit code and the JSON report of a repair of `old` into `new`.
 fn repair(folder: &Folder, options: &str) -> (i32, Value) {
@@ -58,7 +54,7 @@ fn conversions_and_text_around_the_data_are_undone() {
 
 #[test]
 fn a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command() {
-    if !has_programs("a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command", &["gzip", "sqlite3"]) {
+    if !programs("a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command", &["gzip", "sqlite3"]) {
         return;
     }
     let folder = folder(&[]);
@@ -80,7 +76,7 @@ fn a_dump_that_went_through_a_terminal_is_restored_with_the_printed_command() {
 #[test]
 #[ignore = "nightly: repairs and extracts many archives"]
 fn extracting_leaves_the_best_copy_of_each_name() {
-    if !has_programs("extracting_leaves_the_best_copy_of_each_name", &["gzip", "tar"]) {
+    if !programs("extracting_leaves_the_best_copy_of_each_name", &["gzip", "tar"]) {
         return;
     }
     let folder = folder(&[]);
@@ -120,7 +116,7 @@ fn extracting_leaves_the_best_copy_of_each_name() {
 #[test]
 fn stale_par2_files_roll_nothing_back() {
     let test = "stale_par2_files_roll_nothing_back";
-    if !has_programs(test, &["gzip", "gpg", "par2"]) {
+    if !programs(test, &["gzip", "gpg", "par2"]) {
         return;
     }
     let yesterday = Tarball::default().file("old", &noise("old", 9000));
@@ -149,7 +145,7 @@ fn stale_par2_files_roll_nothing_back() {
 
 #[test]
 fn par2_files_are_found_after_moves_and_renames() {
-    if !has_programs("par2_files_are_found_after_moves_and_renames", &["par2"]) {
+    if !programs("par2_files_are_found_after_moves_and_renames", &["par2"]) {
         return;
     }
     let folder = folder(&small_tar());
@@ -171,7 +167,7 @@ fn par2_files_are_found_after_moves_and_renames() {
 
 #[test]
 fn salvaging_continues_after_a_lost_volume() {
-    if !has_programs("salvaging_continues_after_a_lost_volume", &["tar"]) {
+    if !programs("salvaging_continues_after_a_lost_volume", &["tar"]) {
         return;
     }
     let folder = folder(&[]);
@@ -254,7 +250,7 @@ fn the_advice_for_a_zeroed_start_is_a_repair() {
 #[test]
 #[ignore = "nightly: salvages several megabytes of deflate for each of twelve damages"]
 fn few_unproved_members_of_encrypted_source_text_are_wrong() {
-    if !has_programs("few_unproved_members_of_encrypted_source_text_are_wrong", &["gpg", "tar"]) {
+    if !programs("few_unproved_members_of_encrypted_source_text_are_wrong", &["gpg", "tar"]) {
         return;
     }
     let folder = folder(&[]);
@@ -286,7 +282,7 @@ fn few_unproved_members_of_encrypted_source_text_are_wrong() {
 #[test]
 #[ignore = "nightly: repairs and extracts many archives"]
 fn a_second_run_after_a_crash_is_recovered_completely() {
-    if !has_programs("a_second_run_after_a_crash_is_recovered_completely", &["gzip", "tar"]) {
+    if !programs("a_second_run_after_a_crash_is_recovered_completely", &["gzip", "tar"]) {
         return;
     }
     // Every member takes four blocks, so the declared end of the truncated one meets a header of the second run.

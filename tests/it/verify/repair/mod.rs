@@ -98,7 +98,7 @@ fn the_new_archive_has_the_layers_of_the_old_one() {
     ];
     // In gzip, the search for a flipped bit takes long. Every day, `mishaps` salvages smaller gzip files instead.
     for (name, write, read, right, proved) in cases.into_iter().skip(by_tier(5, 0)).step_by(by_tier(4, 1)) {
-        if !program(test, name) {
+        if !program(test, name) || (write.contains("bzip2") && !program(test, "bzip2")) {
             continue;
         }
         folder.shell(&format!("cat tar | {} > whole", write.replace("GPG", GPG)));

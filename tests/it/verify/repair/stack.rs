@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::ops::Range;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder};
 
 use super::PASSPHRASE;
+use crate::support::launch::tool;
 use crate::support::program;
 use crate::support::random::Random;
 use veritar_testkit::mangled::crlf;
@@ -65,7 +66,7 @@ impl Layer {
 
 fn filter(command: &str, input: &[u8]) -> Vec<u8> {
     let mut words = command.split(' ');
-    let mut program = Command::new(words.next().unwrap());
+    let mut program = tool(words.next().unwrap());
     let mut child = program.args(words).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut stdin = child.stdin.take().unwrap();
     std::thread::scope(|scope| {
