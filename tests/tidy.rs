@@ -153,6 +153,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
         "Serialize",
         &[
             "core/code.rs",
+            "core/formats.rs",
             "history/",
             "verify/document/",
             "report/",
