@@ -26,7 +26,7 @@ const FUNCTIONS: &str = r#"
 "#;
 
 fn site(test: &str) -> Option<Shell> {
-    if !["age", "tar", "gzip"].iter().all(|name| program(test, name)) {
+    if !program(test, "age") {
         return None;
     }
     let shell = Shell::new(&format!(

@@ -35,7 +35,7 @@ fn assert_is_part(old: &Value, new: &Value, place: &str) {
 
 #[test]
 fn every_stored_field_is_read() {
-    if !["tar", "xz"].iter().all(|name| program("every_stored_field_is_read", name)) {
+    if !program("every_stored_field_is_read", "xz") {
         return;
     }
     let shell = Shell::new(&format!(
