@@ -31,7 +31,7 @@ const JOURNAL: &str = "-journal";
 const WAL: &str = "-wal";
 
 /// The suffixes of the sidecar files, in ascending order. SQLite rebuilds `-shm`, so its content does not matter.
-pub(super) const SIDECARS: [&str; 3] = [JOURNAL, "-shm", WAL];
+pub const SIDECARS: [&str; 3] = [JOURNAL, "-shm", WAL];
 
 /// The number of bytes that are compared at the start of each file. They include the change counter of a database, and
 /// the whole header of a write-ahead log.

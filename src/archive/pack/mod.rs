@@ -27,7 +27,7 @@ mod sparse;
 mod tar_writer;
 mod error;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ffi::CString;
 use std::fs::{File, Metadata};
 use std::io::Write;
@@ -47,7 +47,7 @@ use output::{CopyError, Output};
 use owners::OwnerNames;
 
 pub use database::DatabaseLimits;
-pub use database::{DatabaseFile, DatabaseSnapshot, is_sqlite_file};
+pub use database::{DatabaseFile, DatabaseSnapshot, SIDECARS as SQLITE_SIDECARS, is_sqlite_file};
 pub use disk::{DiskDirectory, DiskFile, FileStatus};
 pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate_size;
@@ -126,7 +126,8 @@ pub fn pack(root: &Path, options: &PackOptions<'_>, out: &mut dyn Write) -> Resu
     pack_all(&[(root.to_owned(), options.prefix.clone())], options, out)
 }
 
-/// Like [`pack`], but for several directories, each with its own [prefix](PackOptions::prefix).
+/// Like [`pack`], but for several directories, each with its own [prefix](PackOptions::prefix). A database must come
+/// before its sidecar files, as it does if the roots are sorted.
 pub fn pack_all(
     roots: &[(PathBuf, Vec<u8>)],
     options: &PackOptions<'_>,
@@ -141,12 +142,16 @@ pub fn pack_all(
         attributes: AttributeReader::default(),
         header: Vec::new(),
         hard_links: HashMap::new(),
+        claimed_roots: HashSet::new(),
         summary: PackSummary::default(),
     };
 
     for (root, prefix) in roots {
         let root_error = |error| PackError::Root { path: root.clone(), error };
         packer.path = root_path(prefix)?;
+        if packer.claimed_roots.contains(&packer.path) {
+            continue;
+        }
         if !prefix.is_empty() && root.is_file() {
             packer.pack_root_file(root)?;
             continue;
@@ -222,6 +227,9 @@ struct Packer<'a, 'o> {
     header: Vec<u8>,
     /// The files that have several hard links, by device and inode.
     hard_links: HashMap<(u64, u64), LinkTarget>,
+    /// The paths of the sidecar files of each root that is a database. They belong to its snapshot, so a root with such
+    /// a path must not be read again at a later time.
+    claimed_roots: HashSet<Vec<u8>>,
     summary: PackSummary,
 }
 

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use rustix::fs::{FileType, Mode};
 
+use super::database::SIDECARS;
 use super::{OPEN_PATH, OpenDirectory, PackError, Packer};
 
 impl Packer<'_, '_> {
@@ -23,11 +24,16 @@ impl Packer<'_, '_> {
         // The path of a root ends with a slash.
         self.path.pop();
         let path_length = self.path.len() - veritar_core::base_name(&self.path).len();
-        self.pack_entry(
-            &mut OpenDirectory { file, metadata, entries: Vec::new(), path_length },
-            &name,
-            FileType::RegularFile,
-        )
-        .map(drop)
+        let path = self.path.clone();
+
+        // The packer takes the sidecar files of a database off the list of its directory.
+        let sidecar_name = |suffix: &str| CString::new([name.as_bytes(), suffix.as_bytes()].concat()).ok();
+        let sidecars = SIDECARS.iter().rev().filter_map(|suffix| Some((sidecar_name(suffix)?, FileType::RegularFile)));
+        let mut directory = OpenDirectory { file, metadata, entries: sidecars.collect(), path_length };
+        self.pack_entry(&mut directory, &name, FileType::RegularFile)?;
+        if directory.entries.is_empty() {
+            self.claimed_roots.extend(SIDECARS.map(|suffix| [&path[..], suffix.as_bytes(), b"/"].concat()));
+        }
+        Ok(())
     }
 }
