@@ -5,8 +5,9 @@ use veritar_core::{Area, Finding};
 use veritar_history::suggests_data_loss;
 
 /// The warnings that a backup or a rehearsal has gone wrong, or has stopped.
-const ALARMING_WARNINGS: [&Code; 9] = [
+const ALARMING_WARNINGS: [&Code; 10] = [
     &code::AUDIT_CHAIN_GAP,
+    &code::AUDIT_CHANGED_FILE,
     &code::AUDIT_INCOMPRESSIBLE,
     &code::AUDIT_MISSED,
     &code::AUDIT_NEWER_DAMAGED,

@@ -1,16 +1,26 @@
-//! Finds the databases, tables and directories that the newest backup of a series or a part has lost.
+//! Finds the databases, tables, directories and named files that the newest backup of a series or a part has lost.
 
 use jiff::Timestamp;
 use veritar_core::code::Severity;
 use veritar_core::{Finding, to_u64};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{Baseline, Census, ItemChoices, Loss, Sighting};
+use veritar_history::{AcceptedLoss, Baseline, Census, ItemChoices, Loss, Sighting};
 
 /// A report names at most this many losses of one series.
 pub(crate) const MAX_NAMED: usize = 10;
 
 /// Returns the census for a record index. Censuses are large, so an audit holds only one at a time.
 pub(crate) type Censuses<'a> = &'a dyn Fn(usize) -> Option<Census>;
+
+/// A loss that an acceptance hides although it names only an item.
+#[derive(Debug)]
+pub(crate) struct HiddenLoss {
+    pub(crate) accepted: AcceptedLoss,
+    /// Whether the newest backup is the first without the item.
+    pub(crate) is_new: bool,
+    /// The warning, for the case that the acceptance is too broad.
+    pub(crate) warning: Finding,
+}
 
 /// Compares the intact `backups`, which are record indexes with their times, oldest first. The last backup of each loss
 /// is named by its path.
@@ -20,6 +30,35 @@ pub(crate) fn find(
     censuses: Censuses<'_>,
     choices: &ItemChoices,
 ) -> Vec<Loss> {
+    compare(backups, records, censuses, choices).0
+}
+
+/// Returns the losses that [`find`] leaves out because of an acceptance that names only an item.
+pub(crate) fn hidden(
+    backups: &[(usize, Option<Timestamp>)],
+    records: &[ArchiveRecord],
+    censuses: Censuses<'_>,
+    choices: &ItemChoices,
+    series: &str,
+) -> Vec<HiddenLoss> {
+    let Some((exact, (newest, time))) = choices.only_exact().zip(backups.last()) else { return Vec::new() };
+    let created = records.get(*newest).and_then(|record| Some(record.receipt.as_ref()?.created));
+    let (losses, baseline) = compare(backups, records, censuses, &exact);
+    let hidden = |loss: &Loss| {
+        let accepted = choices.accepted.iter().find(|accepted| baseline.covers(accepted, loss))?;
+        let is_new = loss.since.is_some_and(|since| since == time.unwrap_or_default() || Some(since) == created);
+        Some(HiddenLoss { accepted: accepted.clone(), is_new, warning: loss.broad_acceptance(accepted, series) })
+    };
+    losses.iter().filter_map(hidden).take(MAX_NAMED).collect()
+}
+
+/// Returns the losses, and the baseline that can match their names.
+fn compare(
+    backups: &[(usize, Option<Timestamp>)],
+    records: &[ArchiveRecord],
+    censuses: Censuses<'_>,
+    choices: &ItemChoices,
+) -> (Vec<Loss>, Baseline) {
     let with_records = || backups.iter().filter_map(|(index, time)| Some((*index, records.get(*index)?, *time)));
     let mut recorded = with_records().next_back().and_then(|(_, newest, _)| newest.receipt.as_ref()?.baseline.clone());
 
@@ -33,11 +72,11 @@ pub(crate) fn find(
         );
         recorded.iter_mut().for_each(|recorded| recorded.reveal(&census));
     }
-    let Some(recorded) = recorded else { return own.reported().cloned().collect() };
+    let Some(recorded) = recorded else { return (own.reported().cloned().collect(), own) };
 
     // `veritar backup` has also seen the backups that retention has deleted, and knows which losses were accepted.
-    let mut losses: Vec<Loss> =
-        recorded.reported().filter(|loss| !recorded.is_named_in(&loss.name, &choices.accepted)).cloned().collect();
+    let is_accepted = |loss: &Loss| choices.accepted.iter().any(|accepted| recorded.covers(accepted, loss));
+    let mut losses: Vec<Loss> = recorded.reported().filter(|loss| !is_accepted(loss)).cloned().collect();
     for loss in &mut losses {
         if let Some((_, record, _)) = with_records().rfind(|(_, record, _)| record.file_name() == loss.last.archive) {
             loss.last.archive.clone_from(&record.source);
@@ -54,18 +93,21 @@ pub(crate) fn find(
         .collect();
     losses.extend(further);
     losses.sort_by_key(|loss| !loss.is_severe);
-    losses
+    (losses, *recorded)
 }
 
-/// Returns the findings that the archive `newest` lacks these items.
-pub(crate) fn findings(losses: &[Loss], newest: &str, records: &[ArchiveRecord]) -> Vec<Finding> {
+/// Returns the findings that the archive `newest` of `series` lacks these items.
+pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[ArchiveRecord]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for loss in losses.iter().take(MAX_NAMED) {
-        let mut finding =
-            loss.finding(newest).with_severity(if loss.is_severe { Severity::Error } else { Severity::Warning });
+        let mut finding = loss.finding(newest, series).with_severity(if loss.is_severe {
+            Severity::Error
+        } else {
+            Severity::Warning
+        });
         if last_archive(loss, records).is_none() {
             let advice = "That archive is no longer here, so look for a copy. If the change is intended, add";
-            finding.fix = Some(format!("{advice} `{}`.", loss.option()));
+            finding.fix = Some(format!("{advice} `{}`.", loss.option(series)));
         }
         findings.push(finding);
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
-use veritar_history::document::{ArchiveRecord, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
+use veritar_history::document::{ArchiveRecord, Jobs, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
 use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
@@ -61,13 +61,15 @@ pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
 fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Vec<ReceiptSummary> {
     let ids = decisions.ids(receipts.iter().copied());
     let mut summaries = Vec::with_capacity(receipts.len());
+    let mut jobs = BTreeMap::new();
     for (receipt, id) in receipts.iter().zip(&ids) {
         let mut summary = ReceiptSummary::from((*receipt).clone());
         // A backup that was made after the end of its series does not count as ended.
         summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
         summary.former_series = (receipt.family != id.name).then(|| receipt.family.clone());
-        let in_series = receipts.iter().zip(&ids).filter(|(_, other)| *other == id).map(|(other, _)| *other);
-        summary.competing_archive = decisions.competitor(receipt, in_series).map(|other| other.archive.clone());
+        let in_series = || receipts.iter().zip(&ids).filter(|(_, other)| *other == id).map(|(other, _)| *other);
+        summary.job = jobs.entry(id).or_insert_with(|| Jobs::of(in_series())).series_job(receipt);
+        summary.competing_archive = decisions.competitor(receipt, in_series()).map(|other| other.archive.clone());
         let is_name_used_by_other_machine =
             ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
         summary.series = match (&id.host, &id.machine) {

@@ -1,18 +1,24 @@
 //! Backs up files and directories as one tar.
 
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io::Write;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 
-use veritar_archive::{DatabaseLimits, PackOptions, PathSelector, SkipReason, estimate_size, pack_all};
-use veritar_core::{escaped_path, normalized};
+use veritar_archive::{
+    DatabaseLimits, PackOptions, PathSelector, SQLITE_SIDECARS, SkipReason, estimate_size, is_sqlite_file, pack_all,
+};
+use veritar_core::{escaped_path, escaped_short, normalized};
+use veritar_history::document::Scope;
 use veritar_verify::NamePattern;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::naming::{command_series, dated_archive_name};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
-use crate::product_file::check_target;
+use crate::product_file::{self, check_target, id_at};
 use crate::publish::Target;
 
 /// Says which files are left out.
@@ -24,6 +30,20 @@ pub struct FileSelection {
     pub relative: Vec<NamePattern>,
     /// Whether other file systems are left out.
     pub one_file_system: bool,
+    /// All patterns as the user typed them.
+    pub typed: Vec<Vec<u8>>,
+}
+
+impl FileSelection {
+    /// Returns a scope that has these exclusions, and no paths yet.
+    pub(crate) fn scope(&self) -> Scope {
+        let mut scope = Scope::default();
+        self.typed.iter().for_each(|pattern| scope.add_exclusion(pattern));
+        if self.one_file_system {
+            scope.set_one_file_system();
+        }
+        scope
+    }
 }
 
 /// The files to pack. Each root is an absolute path, and its path in the archive.
@@ -31,6 +51,8 @@ pub struct FileSelection {
 pub(crate) struct Tree<'a> {
     pub(crate) roots: &'a [(PathBuf, Vec<u8>)],
     pub(crate) selection: &'a FileSelection,
+    /// The directory that receives the archive.
+    pub(crate) target: Option<&'a Path>,
 }
 
 impl PathSelector for Tree<'_> {
@@ -59,6 +81,8 @@ impl Tree<'_> {
             wait_for_writers: true,
             databases: Some(DatabaseLimits::default()),
             stop: Some(&context.stop),
+            // `check_target` cannot see a target that a bind mount shows somewhere below a root.
+            exclude: self.target.and_then(id_at).into_iter().collect(),
             exclude_paths: Some(self),
             one_file_system: self.selection.one_file_system,
             ..PackOptions::default()
@@ -66,7 +90,8 @@ impl Tree<'_> {
     }
 
     /// Fails if the archives would be packed into the next one.
-    pub(crate) fn check_target(&self, target: Option<&Path>) -> Result<(), BackupError> {
+    pub(crate) fn check_target(&self) -> Result<(), BackupError> {
+        let target = self.target;
         for (root, prefix) in self.roots {
             let Err(error) = check_target(target, root) else { continue };
             let Some((target, root)) =
@@ -106,10 +131,17 @@ impl Tree<'_> {
 
     pub(crate) fn pack(&self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let mut summary = pack_all(self.roots, &self.options(context), out)?;
-        let excluded = summary.skipped.extract_if(.., |file| file.reason == SkipReason::Excluded).count();
+        let excluded: Vec<_> = summary.skipped.extract_if(.., |file| file.reason == SkipReason::Excluded).collect();
         let mut report = ProductReport::default();
+        for target in excluded.iter().filter(|file| !self.selects(&file.path)) {
+            report.warnings.push(format!(
+                "{} was left out, because it is the target directory under another path; exclude it, or choose a \
+                 target on another disk",
+                escaped_short(&target.path)
+            ));
+        }
         report.add_packed(&summary);
-        report.facts.extend((excluded > 0).then(|| ("excluded", excluded.to_string())));
+        report.facts.extend((!excluded.is_empty()).then(|| ("excluded", excluded.len().to_string())));
         Ok(report)
     }
 }
@@ -119,6 +151,23 @@ pub(crate) fn absolute(path: &Path) -> PathBuf {
     let goes_up = path.components().any(|part| part == Component::ParentDir);
     let absolute = if goes_up { path.canonicalize() } else { std::path::absolute(path) };
     absolute.unwrap_or_else(|_| path.to_owned()).components().collect()
+}
+
+/// Returns the roots that are sidecar files of another root. They come and go, and are packed with their database.
+fn database_sidecars(roots: &[(PathBuf, Vec<u8>)]) -> BTreeSet<PathBuf> {
+    let paths: BTreeSet<&[u8]> = roots.iter().map(|(path, _)| path.as_os_str().as_encoded_bytes()).collect();
+    let is_database = |path: &[u8]| {
+        let path = Path::new(OsStr::from_bytes(path));
+        let Ok(Some(file)) = product_file::open(&path.canonicalize().unwrap_or_default()) else { return false };
+        // A second name of a file is packed as a hard link, without any sidecar files.
+        file.metadata().is_ok_and(|metadata| metadata.nlink() == 1) && is_sqlite_file(&file).unwrap_or(false)
+    };
+    let is_sidecar = |path: &&PathBuf| {
+        let path = path.as_os_str().as_encoded_bytes();
+        let mut databases = SQLITE_SIDECARS.iter().filter_map(|suffix| path.strip_suffix(suffix.as_bytes()));
+        databases.any(|database| paths.contains(database) && is_database(database))
+    };
+    roots.iter().map(|(path, _)| path).filter(is_sidecar).cloned().collect()
 }
 
 /// A backup of files and directories.
@@ -164,12 +213,12 @@ impl FilesBackup {
     }
 
     fn tree(&self) -> Tree<'_> {
-        Tree { roots: &self.roots, selection: &self.selection }
+        Tree { roots: &self.roots, selection: &self.selection, target: self.target.directory() }
     }
 
     /// Fails if a path would be packed twice. With `one_file_system`, a mount point below another path is not.
     fn check_overlap(&self) -> Result<(), BackupError> {
-        let device = |path: &Path| path.symlink_metadata().map(|metadata| metadata.dev()).ok();
+        let device = |path: &Path| path.metadata().map(|metadata| metadata.dev()).ok();
         for (inner, _) in &self.roots {
             let contains = |outer: &Path| {
                 outer != inner
@@ -208,7 +257,12 @@ impl Product for FilesBackup {
                 escaped_path(path)
             )));
         }
-        self.tree().check_target(self.target.directory())?;
+        self.tree().check_target()?;
+        let sidecars = database_sidecars(&self.roots);
+        self.roots.retain(|(path, _)| !sidecars.contains(path));
+
+        let mut scope = self.selection.scope();
+        self.roots.iter().for_each(|(path, _)| scope.add_path(path.as_os_str().as_encoded_bytes()));
         let paths: Vec<String> = self.roots.iter().map(|(path, _)| escaped_path(path).to_string()).collect();
         Ok(Inspection {
             name: dated_archive_name(&self.name, &context.now),
@@ -216,6 +270,8 @@ impl Product for FilesBackup {
             suffix: Some("tar".to_owned()),
             facts: vec![("path", paths.join(", "))],
             expected_bytes: Some(self.tree().estimate(context)?),
+            scope: Some(scope),
+            named_paths: self.roots.iter().map(|(_, prefix)| prefix.clone()).collect(),
             ..Inspection::default()
         })
     }

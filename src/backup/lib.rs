@@ -109,7 +109,9 @@ mod files;
 mod http;
 mod images;
 mod known_errors;
+mod jobs;
 mod kubernetes;
+mod level;
 mod msr;
 mod naming;
 mod ping;
@@ -156,11 +158,13 @@ pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming};
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use encrypt::{CertificateError, EncryptError};
+pub use jobs::join_job;
 pub use kubernetes::VolumeSource;
+pub use level::{EarlierBackups, IncrementalMode, LevelEvidence, SnapshotChange, find_level};
 pub use product::{Inspection, ProductFormat, ProductReport};
 pub use publish::{
-    ArchiveCondition, ArchiveWriter, Inventory, KeepReason, PendingArchive, PublishedArchive, RESERVE_BYTES, ReadBack,
-    StoredArchive, WrittenArchive, check_mounted, expired_failed, plan_deletions,
+    ArchiveCondition, ArchiveWriter, Inventory, JobSelection, KeepReason, PendingArchive, PublishedArchive,
+    RESERVE_BYTES, ReadBack, StoredArchive, WrittenArchive, check_mounted, expired_failed, plan_deletions,
 };
 pub use run::{CommandError, CommandFailure, CommandRun, ExitStatus, MAX_STDERR_BYTES, REDACTED};
 pub use secret_change::{EarlierArchives, Opening, compare_secrets};

@@ -6,15 +6,21 @@
 use std::fmt;
 use std::io::Write;
 
-use veritar_archive::PackSummary;
+use veritar_archive::{ChangedFile, FileChange, PackSummary};
 use veritar_core::{Secret, escaped_short};
+use veritar_history::document::Scope;
+use veritar_history::is_volatile_path;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
+use crate::level::IncrementalMode;
 use crate::run::Command;
 
 /// The maximum number of skipped or changed files that get a warning of their own.
 const MAX_LISTED_FILES: usize = 100;
+
+/// The maximum number of files that a receipt lists for `status` and `audit`, because they changed.
+const MAX_CHANGED_FILES: usize = 5;
 
 /// Returns whether the built-in rule set `id` applies to backups of `product`. Other rule sets are excluded, so that a
 /// backup cannot pass by looking like the backup of a different product.
@@ -102,6 +108,12 @@ pub struct Inspection {
     /// The suffix that replaces `tar` in the file name, for products that can write other formats. An empty string
     /// means no suffix.
     pub suffix: Option<String>,
+    /// What the user has asked the backup to include and to leave out, for products that have such options.
+    pub scope: Option<Scope>,
+    /// The paths in the archive that the user has named.
+    pub named_paths: Vec<Vec<u8>>,
+    /// The way in which the command makes incremental backups, if it says so.
+    pub incremental_mode: Option<IncrementalMode>,
 }
 
 /// The format of the bytes that a product writes.
@@ -152,12 +164,24 @@ pub struct ProductReport {
     pub facts: Vec<(&'static str, String)>,
     /// More warnings for the receipt.
     pub warnings: Vec<String>,
+    /// The escaped paths of the first files that may be inconsistent, because they changed while they were read.
+    pub changed_files: Vec<String>,
+    /// Whether veritar has packed the archive from files.
+    pub is_packed: bool,
 }
 
 impl ProductReport {
     /// Adds the number of members, and a warning for each skipped or changed file.
     pub(crate) fn add_packed(&mut self, packed: &PackSummary) {
         self.facts.push(("members", packed.members.to_string()));
+        self.is_packed = true;
+        // A log only grows, so the part that was read is consistent.
+        let may_be_torn = |file: &&ChangedFile| {
+            matches!(file.change, FileChange::Modified | FileChange::Size { .. }) && !is_volatile_path(&file.path)
+        };
+        let torn = packed.changed.iter().filter(may_be_torn).take(MAX_CHANGED_FILES);
+        self.changed_files.extend(torn.map(|file| escaped_short(&file.path)));
+
         let skipped = packed.skipped.iter().map(|file| format!("{}: {}", escaped_short(&file.path), file.reason));
         let changed = packed.changed.iter().map(|file| format!("{} {}", escaped_short(&file.path), file.change));
         self.warnings.extend(skipped.chain(changed).take(MAX_LISTED_FILES));

@@ -62,7 +62,8 @@ pub(crate) fn check_target(target: Option<&Path>, directory: &Path) -> Result<()
     let (Ok(real_target), Ok(real_directory)) = (target.canonicalize(), directory.canonicalize()) else {
         return Ok(());
     };
-    if !real_target.starts_with(&real_directory) {
+    // A bind mount gives a directory a second path.
+    if !real_target.starts_with(&real_directory) && id_at(target) != id_at(directory) {
         return Ok(());
     }
     Err(BackupError::Usage(format!(
@@ -75,6 +76,10 @@ pub(crate) fn check_target(target: Option<&Path>, directory: &Path) -> Result<()
 
 /// The device and inode number, which together identify a file.
 pub(crate) type FileId = (u64, u64);
+
+pub(crate) fn id_at(path: &Path) -> Option<FileId> {
+    path.metadata().map(|metadata| (metadata.dev(), metadata.ino())).ok()
+}
 
 pub(crate) fn id(file: &File) -> io::Result<FileId> {
     file.metadata().map(|metadata| (metadata.dev(), metadata.ino()))

@@ -12,8 +12,7 @@ use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{escaped_path, escaped_short, hex};
-use veritar_history::Baseline;
-use veritar_history::document::{Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
+use veritar_history::document::{Acceptance, Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
 
 use crate::naming::hostname;
 use crate::publish::History;
@@ -55,16 +54,8 @@ pub struct JoinedSeries {
     pub id: SeriesId,
     /// The receipts of the earlier backups, in the order of their sequence numbers.
     pub receipts: Vec<Receipt>,
-}
-
-impl JoinedSeries {
-    /// Returns the baseline after all good backups. `load` reads the complete baseline of an archive.
-    pub fn baseline(&self, load: impl FnMut(&str) -> Option<Baseline>) -> Baseline {
-        let passed = self.receipts.iter().rev().filter(|receipt| receipt.has_passed());
-        let stored: Vec<(&str, &Baseline)> =
-            passed.filter_map(|receipt| Some((receipt.archive.as_str(), receipt.baseline.as_ref()?))).collect();
-        Baseline::of_series(&stored, load)
-    }
+    /// The last change that the user has accepted.
+    pub acceptance: Option<Acceptance>,
 }
 
 /// Finds the series that the backup of `receipt` continues. Sets the series name, sequence number and machine in the
@@ -108,7 +99,7 @@ pub fn join_series(
     warn_about_abandoned_series(receipt, &id, &others, history, directory);
 
     receipts.sort_by(|first, second| first.order_in_series().cmp(&second.order_in_series()));
-    JoinedSeries { id, receipts }
+    JoinedSeries { acceptance: history.decisions.on(&id.name).accepted, id, receipts }
 }
 
 /// Returns the series of the new `receipt`, and the series of each receipt in `history`. They are computed together,

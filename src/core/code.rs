@@ -1594,6 +1594,10 @@ codes! {
         "a chain of incremental backups lacks an archive",
         "Each archive has only the changes since the one before. A restore succeeds without the missing one, but lacks the files that were added or changed in that run.",
         "Put the missing archive back, or make a full backup. If the job did not run and tar only excluded these files, nothing is lost.";
+    AUDIT_CHANGED_FILE = "audit/changed-file", Warning, Fail,
+        "a file changed while the backup read it",
+        "The archive is intact, but may have a mixture of the old and the new content of that file.",
+        "Back up a snapshot or a dump instead, or stop the program that writes the file. If the file does not matter, exclude it.";
     AUDIT_TWO_MACHINES = "audit/two-machines", Warning, Fail,
         "two machines write to a series after one has replaced the other",
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",
@@ -1661,6 +1665,14 @@ codes! {
         "a directory or inner archive of the earlier backups is missing or almost empty",
         "Typical causes are a volume that was not mounted, a new exclusion, or a directory that became a symbolic link.",
         "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
+    LOSS_FILE = "loss/file", Warning, Fail,
+        "a file that was named for the backup is missing or almost empty",
+        "The earlier backups had this file with its content, and the job names it or has named it run after run.",
+        "Keep the last archive that has it, and check the file. If the change is intended, use `--accept-loss NAME`.";
+    LOSS_BROAD_ACCEPTANCE = "loss/broad-acceptance", Warning, Fail,
+        "`--accept-loss` hides a new loss, or losses in several series",
+        "An option that names only an item accepts every loss of that item, in every series and at any time.",
+        "Check that the loss is intended, and replace the option with the exact form that the finding shows.";
 
     // --- rehearsed restores ---
     REHEARSE_NOT_POSSIBLE = "rehearse/not-possible", Error, Inconclusive,

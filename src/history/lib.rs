@@ -40,9 +40,12 @@ mod series;
 mod text_or_bytes;
 
 pub use backup_time::{BackupTime, TimeSource};
-pub use baseline::{Baseline, ItemChoices, Loss, Sighting};
-pub use census::{Census, CensusTaker, DatabaseSize, Item, ItemKind};
-pub use facts::{ChainLink, Facts, Listing, ListingReader, LossSigns, Packaging, PackagingLayer, suggests_data_loss};
+pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
+pub use census::{Census, CensusTaker, DatabaseSize, Item, ItemKind, is_volatile_path, stable_path};
+pub use facts::{
+    ChainLink, Facts, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging,
+    PackagingLayer, SnapshotArchive, suggests_data_loss,
+};
 pub use fields::Level;
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};

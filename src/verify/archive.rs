@@ -46,6 +46,8 @@ pub struct Archive {
     pub(crate) has_write_ahead_log: bool,
     /// When the backup that is writing this archive started, in seconds since 1970.
     pub(crate) backup_time: Option<i64>,
+    /// The paths in the archive that the user has named for the backup.
+    pub(crate) named_paths: Vec<Vec<u8>>,
     pub(crate) survey: SurveyRequest,
 }
 
@@ -110,6 +112,7 @@ impl Archive {
             manifest: None,
             has_write_ahead_log: false,
             backup_time: None,
+            named_paths: Vec::new(),
             survey: SurveyRequest::default(),
         }
     }
@@ -318,6 +321,12 @@ impl Archive {
     #[doc(hidden)]
     pub fn with_backup_time(self, time: i64) -> Self {
         Self { backup_time: Some(time), ..self }
+    }
+
+    /// Sets the paths in the archive that the user has named for the backup. The census gets an item for each.
+    #[doc(hidden)]
+    pub fn with_named_paths(self, named_paths: Vec<Vec<u8>>) -> Self {
+        Self { named_paths, ..self }
     }
 
     /// Whether the archive is exempt from any requirement to be encrypted. That applies to a directory, and to bytes

@@ -18,7 +18,7 @@ const MAX_DATA_PATH_BYTES: usize = MAX_PATH_BYTES / 16;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct CurrentFile {
     pub(crate) modified: i64,
-    bytes: u64,
+    pub(crate) bytes: u64,
     /// Whether a probe has already counted it.
     is_counted: bool,
 }
@@ -29,6 +29,8 @@ pub(crate) struct MemberCensus {
     /// The last directory, to which a listing of unchanged files belongs.
     directory: Vec<u8>,
     pub(crate) current: CurrentFile,
+    /// The modification time of the oldest file.
+    pub(crate) oldest_file: Option<i64>,
     is_single_file: bool,
     /// The census and the volatile bytes of a single file.
     only_database: Option<(Census, u64)>,
@@ -44,11 +46,16 @@ impl MemberCensus {
         Self { is_single_file, ..Self::default() }
     }
 
+    pub(crate) fn set_named_paths(&mut self, paths: &[Vec<u8>]) {
+        self.taker.set_named_paths(paths);
+    }
+
     pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
         if entry.kind == EntryKind::Directory {
             clipped_path(entry.path).clone_into(&mut self.directory);
         } else if entry.kind.is_file() || entry.kind == EntryKind::Hardlink {
             self.current.modified = entry.mtime.seconds;
+            self.oldest_file = Some(self.oldest_file.unwrap_or(i64::MAX).min(entry.mtime.seconds));
             self.current.bytes = known_size(entry.size).unwrap_or_default();
             self.current.is_counted = false;
             self.taker.add_file(entry.path, self.current.bytes);

@@ -73,7 +73,9 @@ impl ReadArchive {
         // Finish the rules. Only now is it known which rule sets apply.
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
         let packaging = packaging(&self.read_outcome.layers, format);
-        let structure = verified.facts.take_structure(packaging, facts.is_complete && verified.evaluator.is_some());
+        let is_complete = facts.is_complete && verified.evaluator.is_some();
+        let structure =
+            verified.facts.take_structure(packaging, &verified.inventory, &self.read_outcome.findings, is_complete);
         if structure.link == ChainLink::Incremental
             && let Some(evaluator) = &mut verified.evaluator
         {

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use veritar_core::{Finding, LayerFormat, code, normalized, to_u64};
 use veritar_envelope::{Format, LayerReport};
-use veritar_history::{ChainLink, Facts, ListingReader, LossSigns, Packaging, PackagingLayer};
+use veritar_history::{
+    ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging, PackagingLayer, SnapshotArchive,
+};
 use veritar_rule::Evaluation;
 
 use crate::census::MemberCensus;
 use crate::content::MemberResult;
+use crate::outcome::MemberCounts;
 use crate::verification::VerifyOptions;
 
 /// The absent files are counted for at most this many inner archives.
@@ -28,6 +31,7 @@ pub(crate) struct FactCollector {
     pub(crate) census: MemberCensus,
     has_encrypted_content: bool,
     listing: Option<Box<ListingReader>>,
+    inner_snapshot_archives: InnerSnapshotArchives,
     /// For each checksum list or inner archive, the number of absent files that have no finding of their own.
     further_absent_files: BTreeMap<Vec<u8>, u64>,
     may_lack_signs: bool,
@@ -60,6 +64,7 @@ impl FactCollector {
 
     /// Adds what the findings about the inner archive at `path` do not show.
     fn add_inner(&mut self, path: &[u8], inner: &Facts) {
+        self.inner_snapshot_archives.add(self.census.current.modified, self.census.current.bytes, inner);
         let further = inner.losses.further_files();
         if further > 0 && self.further_absent_files.len() < MAX_INNER_ARCHIVES {
             self.further_absent_files.insert(normalized(path).into_owned(), further);
@@ -68,10 +73,21 @@ impl FactCollector {
         }
     }
 
-    /// Returns the facts that do not depend on the rules.
-    pub(crate) fn take_structure(&mut self, packaging: Packaging, is_complete: bool) -> Facts {
+    /// Returns the facts that do not depend on the rules. `walk_findings` are those about the framing.
+    pub(crate) fn take_structure(
+        &mut self,
+        packaging: Packaging,
+        members: &MemberCounts,
+        walk_findings: &[Finding],
+        is_complete: bool,
+    ) -> Facts {
         let listing = self.listing.take().map(|reader| Box::new(reader.finish()));
         let omits_files = listing.as_ref().is_some_and(|listing| listing.unchanged > 0);
+        let has_access_times = walk_findings.iter().any(|finding| finding.code == &code::TAR_ACCESS_TIMES);
+        let listed = listing.as_ref().map(|listing| listing.archived);
+        let non_directories = members.entries.saturating_sub(members.directories);
+        let snapshot_archive = SnapshotArchive::of(non_directories, members.directories, listed, has_access_times)
+            .map(|archive| SnapshotArchive { oldest_file: self.census.oldest_file, ..archive });
         let (mut census, volatile_bytes) = std::mem::take(&mut self.census).finish().filter(|_| is_complete).unzip();
         let has_encrypted_names = self.has_encrypted_content || packaging.is_encrypted();
         census.iter_mut().for_each(|census| census.is_confidential = has_encrypted_names);
@@ -81,6 +97,8 @@ impl FactCollector {
             packaging: Some(packaging),
             link: if omits_files { ChainLink::Incremental } else { ChainLink::Full },
             listing,
+            snapshot_archive,
+            inner_snapshot_archives: std::mem::take(&mut self.inner_snapshot_archives).finish(),
             ..Facts::default()
         }
     }

@@ -193,10 +193,11 @@ fn read_without_sidecars(
     let manifest = archive.manifest.take();
     let has_write_ahead_log = archive.has_write_ahead_log;
     let backup_time = archive.backup_time;
+    let named_paths = std::mem::take(&mut archive.named_paths);
     let survey = Survey::of(std::mem::take(&mut archive.survey));
 
     let reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
-    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, member_digests)?;
+    let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, &named_paths, member_digests)?;
 
     if let Some(now) = options.read.now {
         read.read_outcome.records.discard_future_times(now);
@@ -226,10 +227,12 @@ pub(crate) fn read_opened(
     secrets: &mut dyn SecretProvider,
     manifest: Option<&BackupManifest>,
     survey: Option<Box<Survey>>,
+    named_paths: &[Vec<u8>],
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let mut verifier = new_verifier(&reader, options, secrets);
     verifier.survey = survey;
+    verifier.set_named_paths(named_paths);
     if member_digests == MemberDigests::Keep {
         verifier.list_members();
     }

@@ -32,7 +32,19 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
     (
         "backup/",
         "crate::",
-        &["naming", "run", "encrypt", "publish", "series", "error", "context", "product", "product_file", "receipt"],
+        &[
+            "naming",
+            "level",
+            "run",
+            "encrypt",
+            "publish",
+            "series",
+            "error",
+            "context",
+            "product",
+            "product_file",
+            "receipt",
+        ],
     ),
     (
         "audit/",

@@ -91,11 +91,14 @@ impl<'a> History<'a> {
             .take(position + 1)
             .filter(|(_, other)| origin(other) == origin(record));
         let backups: Vec<_> = comparable.map(|(index, other)| (*index, other.taken())).collect();
-        losses::findings(
-            &losses::find(&backups, self.records, censuses, choices),
-            &escaped_short(record.file_name().as_bytes()),
-            self.records,
-        )
+        let series = part.kind.as_str();
+        let choices = choices.for_series(|name| name == series || record.is_of(name));
+        let losses = losses::find(&backups, self.records, censuses, &choices);
+        let mut findings =
+            losses::findings(&losses, &escaped_short(record.file_name().as_bytes()), series, self.records);
+        let hidden = losses::hidden(&backups, self.records, censuses, &choices, series);
+        findings.extend(hidden.into_iter().filter(|hidden| hidden.is_new).map(|hidden| hidden.warning));
+        findings
     }
 
     /// Returns the newest passing archive of a part, even if it has been deleted.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, base_name_str, escaped_short, parent_path_str};
-use veritar_history::document::{ArchiveRecord, Finding, Overall, is_representative};
+use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall, is_representative};
 use veritar_history::{BackupTime, ChainLink, Facts, Level, SeriesPosition, TimeSource, date_in, suggests_data_loss};
 
 use super::grouping::{File, Group, Member};
@@ -39,6 +39,8 @@ pub(crate) struct Backup {
     pub(crate) machine: Option<String>,
     /// The position of the backup that an incremental backup builds on.
     pub(crate) predecessor: Option<usize>,
+    /// What `veritar backup` has found out about its chain.
+    pub(crate) chain: Option<ChainPosition>,
     newest_member: Option<Timestamp>,
 }
 
@@ -155,10 +157,15 @@ impl Backup {
         // A directory that was verified as one backup has no accounts, and its size is that of its content.
         let content_bytes = record.and_then(|record| record.accounts).map_or(bytes, |accounts| accounts.payload_bytes);
         let facts = record.map(ArchiveRecord::facts).unwrap_or_default();
+        let chain = record.and_then(|record| record.receipt.as_ref()?.chain.as_deref().cloned());
         let is_incremental = match member.dated.level {
+            // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
+            _ if chain.as_ref().is_some_and(|chain| chain.snapshot.is_some()) => {
+                chain.iter().any(|chain| chain.is_incremental)
+            }
             Some(Level::Incremental) => true,
             Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
-            _ => facts.link == ChainLink::Incremental,
+            _ => facts.link == ChainLink::Incremental || chain.iter().any(|chain| chain.is_incremental),
         };
         Self {
             path: path.to_owned(),
@@ -178,8 +185,14 @@ impl Backup {
             sequence: member.dated.sequence.clone(),
             machine: record.and_then(|record| record.receipt.as_ref()?.facts.get("machine").cloned()),
             predecessor: None,
+            chain,
             newest_member: record.and_then(|record| record.newest_member),
         }
+    }
+
+    /// Returns the name of the archive that this one builds on, if tar's snapshot file has shown it.
+    pub(crate) fn confirmed_base(&self) -> Option<&str> {
+        self.chain.as_ref().filter(|chain| chain.is_confirmed)?.builds_on.last().map(String::as_str)
     }
 
     pub(crate) fn start(&self) -> Option<Timestamp> {
@@ -230,13 +243,16 @@ fn accepts_exclusions(options: &AuditOptions) -> bool {
 /// backups of other machines are skipped. Only the first backup of a machine can continue the chain of another.
 fn link_increments(backups: &mut [Backup]) {
     let mut last_by_machine = BTreeMap::new();
+    let mut last_by_name = BTreeMap::new();
     for (position, backup) in backups.iter_mut().enumerate() {
         let last_unattributed = last_by_machine.get(&None).copied();
         let last_own = last_by_machine.insert(backup.machine.clone(), position);
         if backup.is_incremental {
             let has_own = backup.machine.is_some() && last_own.is_some();
-            backup.predecessor = if has_own { last_own.max(last_unattributed) } else { position.checked_sub(1) };
+            let previous = if has_own { last_own.max(last_unattributed) } else { position.checked_sub(1) };
+            backup.predecessor = backup.confirmed_base().and_then(|name| last_by_name.get(name).copied()).or(previous);
         }
+        last_by_name.insert(base_name_str(&backup.path).to_owned(), position);
     }
 }
 

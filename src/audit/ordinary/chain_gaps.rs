@@ -1,15 +1,16 @@
 //! Finds the places where a chain of incremental backups lacks an archive.
 //!
-//! There are two signs: unchanged files that the previous archive does not know, and a pause in the schedule. The first
-//! alone may be a new file that tar was told to exclude. The second alone may be a night on which the job did not run.
+//! A receipt can state a gap, or confirm that there is none. Otherwise, there are two signs: unchanged files that the
+//! previous archive does not know, and a pause in the schedule. The first alone may be a new file that tar was told to
+//! exclude. The second alone may be a night on which the job did not run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
-use veritar_core::{base_name_str, counted, parent_path_str, to_u64};
-use veritar_history::document::ArchiveRecord;
+use veritar_core::{base_name_str, counted, escaped_short, parent_path_str, to_u64};
+use veritar_history::document::{ArchiveRecord, ChainPosition};
 
 use super::backup::{Backup, Condition};
 
@@ -50,6 +51,14 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
 
     let mut gaps = BTreeMap::new();
     for (position, previous, backup) in increments() {
+        if let Some(gap) = recorded_gap(previous, backup) {
+            gaps.insert(position, ChainGap { is_certain: true, message: format!("{} {gap}", backup.name()) });
+            continue;
+        }
+        if backup.confirmed_base().is_some() {
+            continue;
+        }
+
         let unknown = listing(backup).zip(listing(previous)).map_or(0, |(own, previous)| own.unknown_to(previous));
         let is_late = usual
             .zip(interval(previous, backup))
@@ -79,6 +88,15 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         gaps.insert(position, ChainGap { is_certain, message });
     }
     gaps
+}
+
+/// Describes the gap before `backup` that its receipt shows.
+fn recorded_gap(previous: &Backup, backup: &Backup) -> Option<String> {
+    if let Some(gap) = backup.chain.as_ref().and_then(ChainPosition::describe_gap) {
+        return Some(format!("is in a broken chain: {gap}"));
+    }
+    let missing = backup.confirmed_base().filter(|name| *name != base_name_str(&previous.path))?;
+    Some(format!("needs {}, which is missing", escaped_short(missing.as_bytes())))
 }
 
 /// Whether a sequence number is missing. The backups `between` the two are those of other machines.

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use jiff::SignedDuration;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, counted, escaped_short, human_bytes, human_duration, shell_quoted};
+use veritar_core::{
+    Finding, Location, counted, escaped_message, escaped_short, human_bytes, human_duration, shell_quoted,
+};
 use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
 use veritar_history::{CLOCK_TOLERANCE, Schedule, TimeSource, intended_path};
 
@@ -62,9 +64,10 @@ pub(super) fn check_series(
     };
     let compared = contents::compared(&backups, records);
     let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
-    let losses = losses::find(&indexes, records, censuses, &options.items);
+    let choices = options.items.for_series(|name| group.is_meant_by(name));
+    let losses = losses::find(&indexes, records, censuses, &choices);
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
-    for finding in losses::findings(&losses, &newest_intact, records) {
+    for finding in losses::findings(&losses, &newest_intact, group.series_name(), records) {
         checks.add(finding);
     }
 
@@ -83,6 +86,7 @@ pub(super) fn check_series(
         findings: checks.findings,
         contents: contents::over_time(&compared, &losses, censuses),
         losses,
+        hidden_losses: losses::hidden(&indexes, records, censuses, &choices, group.series_name()),
         backups,
     })
 }
@@ -114,6 +118,8 @@ struct Checks<'a> {
     /// All backups, oldest first. Other fields refer to them by position.
     backups: &'a [Backup],
     has_times_of_copy: bool,
+    /// The limit from `--max-age`, if it applies.
+    stated_max_age: Option<SignedDuration>,
     gaps: BTreeMap<usize, ChainGap>,
     schedule: Option<&'a Schedule>,
     records: &'a [ArchiveRecord],
@@ -139,6 +145,7 @@ impl<'a> Checks<'a> {
         Self {
             name: &group.name,
             has_times_of_copy: group.has_times_of_copy,
+            stated_max_age: options.max_age.filter(|_| group.job.as_ref().is_none_or(|job| job.has_newest_backup)),
             gaps: chain_gaps::find(backups, records),
             backups,
             schedule,
@@ -177,6 +184,7 @@ impl<'a> Checks<'a> {
         self.report_damaged(position);
         self.check_rehearsals(newest);
         self.report_other_machine(newest);
+        self.report_changed_files(newest);
 
         if recent.is_some() {
             self.report_missed();
@@ -301,7 +309,7 @@ impl<'a> Checks<'a> {
     }
 
     fn max_age(&self) -> Option<SignedDuration> {
-        self.options.max_age.or(self.schedule.map(Schedule::max_age))
+        self.stated_max_age.or(self.schedule.map(Schedule::max_age))
     }
 
     fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
@@ -310,7 +318,7 @@ impl<'a> Checks<'a> {
         let time_unknown = |message, fix| {
             explained(finding(&code::AUDIT_TIME_UNKNOWN, message), "veritar cannot tell how recent the backup is.", fix)
         };
-        let time = if self.options.max_age.is_some() { newest.cautious_time() } else { newest.time };
+        let time = if self.stated_max_age.is_some() { newest.cautious_time() } else { newest.time };
         let Some(time) = time else {
             // An archive that could not be read already has an error, which also explains the missing time.
             if newest.condition != Condition::Intact {
@@ -331,7 +339,7 @@ impl<'a> Checks<'a> {
         let age = self.options.restore_time.duration_since(time.end);
         let Some(max_age) = self.max_age().filter(|max_age| age > *max_age) else { return Some(Recent) };
         let subject = if time.source == TimeSource::Member { format!("the newest member of {name}") } else { name };
-        let origin = if self.options.max_age.is_some() { "--max-age" } else { "the schedule of the series" };
+        let origin = if self.stated_max_age.is_some() { "--max-age" } else { "the schedule of the series" };
         let (age, max_age) = (human_duration(age.as_secs()), human_duration(max_age.as_secs()));
         let mut too_old =
             finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {max_age}"));
@@ -377,6 +385,14 @@ impl<'a> Checks<'a> {
             let message =
                 format!("{newest} is the newest backup, but {other} from another machine may have the current data");
             self.add(finding(&code::AUDIT_TWO_MACHINES, message));
+        }
+    }
+
+    fn report_changed_files(&mut self, newest: &Backup) {
+        let receipt = self.record(newest).and_then(|record| record.receipt.as_ref());
+        if let Some(files) = receipt.map(|receipt| &receipt.changed_files).filter(|files| !files.is_empty()) {
+            let message = format!("{} changed while {} was made", escaped_message(&files.join(", ")), newest.name());
+            self.add(finding(&code::AUDIT_CHANGED_FILE, message));
         }
     }
 

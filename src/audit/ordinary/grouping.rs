@@ -74,6 +74,15 @@ pub(super) struct Group<'a> {
     pub(super) has_times_of_copy: bool,
     /// Whether all files are of a format that veritar cannot read.
     pub(super) is_unread: bool,
+    /// Present if these are only the backups of one job of the series.
+    pub(super) job: Option<JobPart>,
+}
+
+/// Says how the backups of one job relate to their series.
+pub(super) struct JobPart {
+    pub(super) series_name: String,
+    /// `--max-age` has always applied to the newest backup of a series, so the other jobs follow their own schedules.
+    pub(super) has_newest_backup: bool,
 }
 
 impl<'a> Group<'a> {
@@ -84,9 +93,14 @@ impl<'a> Group<'a> {
         })
     }
 
+    /// Returns the name of the whole series.
+    pub(super) fn series_name(&self) -> &str {
+        self.job.as_ref().map_or(&self.name, |job| &job.series_name)
+    }
+
     /// Whether `name` is the name of the series, or its short form, such as `shop` for `shop-*.sql.gz`.
     fn is_named(&self, name: &str) -> bool {
-        name == self.name || name == short_name(&self.name)
+        name == self.name || name == self.series_name() || name == short_name(&self.name)
     }
 
     /// Whether `name` refers to the series, or referred to some of its files in an earlier release.
@@ -160,6 +174,7 @@ fn groups_of<'a>(files: &[File<'a>], replaced: &BTreeMap<&str, &'a str>, options
         is_declared: series.is_declared,
         has_times_of_copy: series.has_times_of_copy,
         is_unread: false,
+        job: None,
     })
     .collect()
 }

@@ -1,8 +1,8 @@
 //! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
 //!
 //! ```text
-//! records ──► grouping ──► cluster_signs ──► backup ──┬─► chain_gaps ─┬─► checks
-//!                                                     └─► trends ─────┘
+//! records ──► grouping ──► jobs ──► cluster_signs ──► backup ──┬─► chain_gaps ─┬─► checks
+//!                                                              └─► trends ─────┘
 //! ```
 //! The crate `history` defines [series and records](veritar_history#terms). A record is referred to by its index.
 
@@ -12,6 +12,7 @@ mod checks;
 mod cluster_signs;
 mod contents;
 mod grouping;
+mod jobs;
 mod renamed;
 mod trends;
 mod unread;
@@ -27,7 +28,7 @@ use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Loss, strays};
 
 use crate::alarms::is_alarming_in_series;
-use crate::losses::Censuses;
+use crate::losses::{Censuses, HiddenLoss};
 use crate::options::{AuditOptions, SeriesOptions, SkippedFile};
 use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
@@ -107,6 +108,7 @@ pub struct Series {
     pub(crate) to_restore: Vec<usize>,
     /// The items of earlier backups that the newest intact one lacks.
     pub(crate) losses: Vec<Loss>,
+    hidden_losses: Vec<HiddenLoss>,
     pub(crate) contents: Option<SeriesContents>,
     /// The usual number of days between two backups, if they follow a schedule.
     pub(crate) interval_days: Option<i64>,
@@ -239,7 +241,9 @@ impl<'a> AllSeries<'a> {
             let sign = cluster_signs::find(&group);
             (group, sign)
         };
-        let mut groups: Vec<_> = grouping::group(records, options).into_iter().map(with_sign).collect();
+        let mut groups: Vec<_> =
+            grouping::group(records, options).into_iter().flat_map(jobs::divide).map(with_sign).collect();
+        groups.sort_by(|(first, _), (second, _)| first.name.cmp(&second.name));
         let is_overruled = |group: &Group<'_>| options.series.not_clusters.iter().any(|name| group.is_meant_by(name));
         let is_about_cluster = options.requires_cluster()
             || groups.iter().any(|(group, sign)| {
@@ -294,6 +298,7 @@ impl<'a> AllSeries<'a> {
             }
         }
         self.warn_of_strays(&mut audit.listed);
+        self.warn_of_broad_acceptances(&mut audit.listed);
 
         let files = self.groups.iter().flat_map(|(group, _)| &group.members).map(|member| member.file);
         let in_series: BTreeSet<&str> =
@@ -348,6 +353,25 @@ impl<'a> AllSeries<'a> {
                 message,
             )));
             series.verdict = series.verdict.max(Readiness::of(&series.findings, self.options.fail_on_warning));
+        }
+    }
+
+    /// Adds a warning for each loss that an acceptance of a mere item hides, if the loss is new or the acceptance also
+    /// applies to another series.
+    fn warn_of_broad_acceptances(&self, listed: &mut [Series]) {
+        let mut series_by_item = BTreeMap::<String, BTreeSet<String>>::new();
+        for series in listed.iter() {
+            for hidden in &series.hidden_losses {
+                series_by_item.entry(hidden.accepted.item.clone()).or_default().insert(series.name.clone());
+            }
+        }
+        for series in listed {
+            for hidden in std::mem::take(&mut series.hidden_losses) {
+                if hidden.is_new || series_by_item.get(&hidden.accepted.item).is_some_and(|names| names.len() > 1) {
+                    series.findings.push(self.options.severities.apply(hidden.warning));
+                    series.verdict = series.verdict.max(Readiness::of(&series.findings, self.options.fail_on_warning));
+                }
+            }
         }
     }
 

@@ -30,6 +30,13 @@ pub(crate) fn series_steps(
 ) -> Vec<PlannedRestoreStep> {
     let Some(newest) = archives.last() else { return Vec::new() };
     let plan = Plan { archives, label, directory: format!("restored-{label}"), secret_options };
+    let has_inner_increment = |archive: &&ArchiveRecord| {
+        let chain = archive.receipt.as_ref().and_then(|receipt| receipt.chain.as_ref());
+        chain.is_some_and(|chain| chain.inner_increment.is_some())
+    };
+    if archives.iter().any(has_inner_increment) {
+        return plan.extract_inner_chain();
+    }
 
     let mut steps = vec![match archives {
         [only] if only.packaging().is_directory() => plan.copy(only),
@@ -165,6 +172,28 @@ impl Plan<'_> {
             commands: vec![command],
             ..PlannedRestoreStep::default()
         }
+    }
+
+    /// Extracts archives that each hold one link of a chain. The links may share a name, so each gets a directory.
+    fn extract_inner_chain(&self) -> Vec<PlannedRestoreStep> {
+        let directory = &self.directory;
+        let extract = |(archive, number): (&&ArchiveRecord, usize)| {
+            format!("veritar extract {} --to {directory}/{number}{}", quoted_source(archive), self.options(archive))
+        };
+        let unpack = PlannedRestoreStep {
+            action: "Extract each backup into a numbered directory".to_owned(),
+            needs: self.needs(),
+            commands: [format!("mkdir {directory}")]
+                .into_iter()
+                .chain(self.archives.iter().zip(1..).map(extract))
+                .collect(),
+            ..PlannedRestoreStep::default()
+        };
+        let action = format!(
+            "Restore the full backup in {directory}/1 and the increments in the other directories, in the order of their \
+             numbers, with `veritar extract FULL --increments INCREMENT… --to DIRECTORY`"
+        );
+        vec![unpack, PlannedRestoreStep { action, ..PlannedRestoreStep::default() }]
     }
 
     /// Returns the dumps and databases that the new directory has after the first step.

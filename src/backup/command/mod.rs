@@ -24,6 +24,7 @@ use veritar_core::{escaped_path, to_u64};
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::files::{FileSelection, Tree, absolute};
+use crate::level::CommandLine;
 use crate::naming::{command_series, named_archive_name, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
@@ -106,7 +107,8 @@ impl CommandBackup {
     fn copy(&self, path: &Path, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         context.notify(&Self::read_action(path));
         if path.is_dir() || self.is_ordinary_file(path) {
-            return Tree { roots: &root_of(path), selection: &self.selection }.pack(context, out);
+            let target = self.options.target.as_ref().and_then(Target::directory);
+            return Tree { roots: &root_of(path), selection: &self.selection, target }.pack(context, out);
         }
         let file = product_file::open(path)?;
         let file = file.ok_or_else(|| BackupError::Refused(format!("{} does not exist", escaped_path(path))))?;
@@ -185,14 +187,29 @@ impl Product for CommandBackup {
         if name.trim().is_empty() {
             inspection.warnings.push(EMPTY_NAME.to_owned());
         }
+        let mut scope = self.selection.scope();
+        if let Some(command) = command {
+            let words = [&command.program].into_iter().chain(&command.args);
+            let line = CommandLine::of_words(words.map(|word| word.to_string_lossy().into_owned()).collect());
+            line.add_exclusions_to(&mut scope);
+            inspection.incremental_mode = line.incremental_mode();
+        }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));
-            let tree = Tree { roots: &root_of(path), selection: &self.selection };
-            tree.check_target(target.as_ref().and_then(Target::directory))?;
+            let roots = &root_of(path);
+            let [(root, prefix)] = roots;
+            let tree = Tree { roots, selection: &self.selection, target: target.as_ref().and_then(Target::directory) };
+            tree.check_target()?;
+            // The path of a command only holds its output for a moment.
             if command.is_none() {
                 inspection.expected_bytes = Some(tree.estimate(context)?);
+                scope.add_path(root.as_os_str().as_encoded_bytes());
+                if path.is_dir() || self.is_ordinary_file(path) {
+                    inspection.named_paths.push(prefix.clone());
+                }
             }
         }
+        inspection.scope = Some(scope);
         Ok(inspection)
     }
 

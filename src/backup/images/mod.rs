@@ -173,9 +173,10 @@ impl Storage {
         }
     }
 
-    fn pack_options<'a>(&self, context: &'a BackupContext) -> PackOptions<'a> {
+    fn pack_options<'a>(&self, target: Option<&Path>, context: &'a BackupContext) -> PackOptions<'a> {
         PackOptions {
             prefix: self.prefix().into_bytes(),
+            exclude: target.and_then(product_file::id_at).into_iter().collect(),
             reverse_order: true,
             wait_for_writers: true,
             stop: Some(&context.stop),
@@ -199,7 +200,8 @@ impl Product for Images {
         let storage = self.find_storage(context)?;
         product_file::check_target(self.options.target.as_deref(), &storage.directory)?;
         let layout = layout::detect(&storage.directory)?;
-        let estimate = estimate_size(&storage.directory, &storage.pack_options(context));
+        let estimate =
+            estimate_size(&storage.directory, &storage.pack_options(self.options.target.as_deref(), context));
         context.check_stop()?;
         let expected_bytes = estimate.map_err(|error| layout::read_error(&storage.directory, &error))?;
 
@@ -237,7 +239,7 @@ impl Product for Images {
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let storage = self.storage.as_ref().ok_or_else(BackupError::not_inspected)?;
         context.notify(&storage.pack_action());
-        let packed = pack(&storage.directory, &storage.pack_options(context), out)?;
+        let packed = pack(&storage.directory, &storage.pack_options(self.options.target.as_deref(), context), out)?;
 
         let mut warnings = Vec::new();
         // A push adds directory entries and uploads. These changes are harmless, and the next backup includes them.
@@ -258,7 +260,7 @@ impl Product for Images {
                 join_first(skipped)
             ));
         }
-        Ok(ProductReport { facts: vec![("members", packed.members.to_string())], warnings })
+        Ok(ProductReport { facts: vec![("members", packed.members.to_string())], warnings, ..ProductReport::default() })
     }
 }
 

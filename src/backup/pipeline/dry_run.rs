@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::succession::{assume_passed, identify_secrets, join_series};
+use super::succession::{assume_passed, choices_for, identify_secrets, join_series};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
 use crate::context::{BackupContext, CommandRecord};
 use crate::error::BackupError;
@@ -56,7 +56,7 @@ pub fn preview(
     identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options)?;
     let mut assumed = assume_passed(&receipt, &series);
     if let Some(baseline) = &mut assumed.baseline {
-        baseline.hide_losses(&options.items.accepted);
+        baseline.hide_losses(&choices_for(&receipt, options).accepted);
     }
     let expired = pruner.predict_after(&assumed);
     let expired_failed = match options.on_failure {

@@ -15,9 +15,11 @@
 //! A *product* is the thing that is backed up, such as Docker Swarm. The backups of a series have increasing sequence
 //! numbers.
 
+mod chain;
 mod dry_run;
 mod options;
 mod prepare;
+mod snapshot;
 mod stream;
 mod succession;
 
@@ -41,9 +43,10 @@ use crate::publish::{
 };
 use crate::receipt::{EarlierWarnings, RecordRun as _};
 use crate::series::JoinedSeries;
+use chain::{CensusUse, report_waiting_archives};
 use prepare::{PreparedBackup, change_suffix, prepare};
 use stream::{StreamOptions, StreamResult, stream};
-use succession::{assume_passed, join_series};
+use succession::{assume_passed, choices_for, join_series};
 
 /// The time between two attempts to lock the target directory.
 const LOCK_INTERVAL: Duration = Duration::from_millis(500);
@@ -255,14 +258,22 @@ fn run(
     prepared: PreparedBackup,
     result: &mut BackupResult,
 ) {
-    let InspectedBackup { directory, series, pruner, inspection: Inspection { format, .. } } = inspected;
-    let PreparedBackup { mut archive, writer, encoding, verified, verify, .. } = prepared;
+    let InspectedBackup { directory, series, pruner, inspection: Inspection { format, named_paths, .. } } = inspected;
+    let PreparedBackup { mut archive, writer, encoding, verified, verify, chain, .. } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
-    let stream_options =
-        StreamOptions { name: &name, created, verified, encoding: &encoding, verify: &verify, stop: &context.stop };
+    let stream_options = StreamOptions {
+        name: &name,
+        created,
+        named_paths,
+        verified,
+        encoding: &encoding,
+        verify: &verify,
+        stop: &context.stop,
+    };
     let streamed = stream(&stream_options, writer, secrets, |out| product.write_archive(context, out));
     let product_bytes = streamed.product_bytes;
+    let is_packed = streamed.archive.as_ref().is_ok_and(|(report, _)| report.is_packed);
 
     // The product's own errors come first, because an engine that is down is more urgent than a missing archive.
     result.errors.extend(context.take_errors());
@@ -284,16 +295,21 @@ fn run(
     if has_passed {
         // The warnings about the size and the deletions depend on the report, so it is added now.
         result.finish_receipt(context);
-        if let Some(totals) = result.outcome.as_ref().and_then(|outcome| outcome.totals) {
-            result.receipt.set_content_bytes(totals.payload_bytes);
-        }
         if let Some(outcome) = &result.outcome {
-            let is_secret = outcome.packaging().is_encrypted() || !result.receipt.is_unencrypted();
-            let baseline = succession::baseline(series, directory, options, context);
-            result.receipt.compare(baseline, outcome.facts.census.as_deref(), is_secret, &options.items);
+            let receipt = &mut result.receipt;
+            let census_use = chain.record_level(receipt, outcome, is_packed, series, directory);
+            if let Some(totals) = outcome.totals {
+                receipt.set_content_bytes(totals.payload_bytes);
+            }
+            let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
+            let baseline = succession::baseline(receipt, series, directory, options, context);
+            let census = outcome.facts.census.as_deref().filter(|_| census_use == CensusUse::Compare);
+            receipt.compare(baseline, census, is_secret, &choices_for(receipt, options));
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
-        for warning in pruner.predict_after(&assume_passed(&result.receipt, series)).all_warnings() {
+        let predicted = pruner.predict_after(&assume_passed(&result.receipt, series));
+        report_waiting_archives(&mut result.receipt, &predicted, series);
+        for warning in predicted.all_warnings() {
             result.receipt.add_warning(warning);
         }
     }
@@ -310,6 +326,7 @@ fn run(
     result.errors.extend(context.take_errors());
 
     if let Some(published) = &result.published {
+        chain.finish(directory);
         if let Err(error) = write_parity(directory, &name, published, options, context) {
             result.errors.push(error);
         }

@@ -6,6 +6,7 @@ use veritar_core::escaped_short;
 use veritar_history::document::{Receipt, VerifiedBytes};
 use veritar_verify::{HashAlgorithms, VerifyOptions};
 
+use super::chain::ChainWatch;
 use super::succession::{assume_passed, identify_secrets, latest_good};
 use super::{BackupOptions, BackupResult, InspectedBackup};
 use crate::context::BackupContext;
@@ -26,6 +27,7 @@ pub(super) struct PreparedBackup {
     /// Whether the verifier reads the bytes of the file, or the bytes before encryption.
     pub(super) verified: VerifiedBytes,
     pub(super) verify: VerifyOptions,
+    pub(super) chain: ChainWatch,
 }
 
 /// Makes room for the archive, creates its hidden file, and decides how it will be verified.
@@ -36,7 +38,9 @@ pub(super) fn prepare(
     result: &mut BackupResult,
 ) -> Result<PreparedBackup, BackupError> {
     let InspectedBackup { inspection, directory, series, pruner } = inspected;
-    if let Some(latest) = latest_good(series).and_then(|latest| directory.full_receipt(&latest.archive)) {
+    if let Some(latest) =
+        latest_good(series, &result.receipt).and_then(|latest| directory.full_receipt(&latest.archive))
+    {
         result.earlier_warnings = EarlierWarnings::of(&latest);
     }
     let encoding = options.encoding_for(inspection.format);
@@ -44,7 +48,7 @@ pub(super) fn prepare(
     identify_secrets(&mut result.receipt, inspection, series, pruner, options)?;
 
     // If the product cannot estimate its size, the archive is probably as large as the latest one.
-    let probable_bytes = inspection.expected_bytes.or(latest_good(series).map(|latest| latest.bytes));
+    let probable_bytes = inspection.expected_bytes.or(latest_good(series, &result.receipt).map(|latest| latest.bytes));
     if directory.lacks_space_for(probable_bytes.unwrap_or(0)) {
         result.add_expired(pruner.make_room(&assume_passed(&result.receipt, series)));
     }
@@ -75,13 +79,17 @@ pub(super) fn prepare(
         verify.previous_bytes = receipt.comparable_bytes(previous);
         receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
     }
-    Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify })
+    let chain = ChainWatch::begin(receipt, inspection, series, directory)?;
+    Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify, chain })
 }
 
 /// Returns the receipt of the latest archive that still exists, and whose size can be compared with that of the new
 /// archive. The verifier uses this size to notice a backup that has shrunk.
 fn latest_comparable<'s>(receipt: &Receipt, series: &'s JoinedSeries, pruner: &Pruner) -> Option<&'s Receipt> {
-    series.receipts.iter().rfind(|previous| pruner.is_present(previous) && receipt.comparable_bytes(previous).is_some())
+    series
+        .peers(receipt)
+        .into_iter()
+        .rfind(|previous| pruner.is_present(previous) && receipt.comparable_bytes(previous).is_some())
 }
 
 /// Creates the hidden file of the archive. Several backups of a host can start in the same second, so if the name is

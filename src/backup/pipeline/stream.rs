@@ -37,6 +37,8 @@ pub(super) struct StreamOptions<'a> {
     pub(super) name: &'a str,
     /// The start time of the backup, as its receipt will state it.
     pub(super) created: jiff::Timestamp,
+    /// The paths in the archive that the user has named.
+    pub(super) named_paths: &'a [Vec<u8>],
     pub(super) verified: VerifiedBytes,
     pub(super) encoding: &'a ArchiveEncoding,
     pub(super) verify: &'a VerifyOptions,
@@ -65,6 +67,7 @@ pub(super) fn stream(
     let is_table = FileName::new(options.name.as_bytes()).has_inner_suffix(&["csv", "tsv"]);
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
         .with_file_name(is_table.then_some("data.csv"))
+        .with_named_paths(options.named_paths.to_vec())
         .with_backup_time(options.created.as_second())
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
 

@@ -3,13 +3,14 @@
 //! The *secrets* of a backup are the passphrases and keys that are needed to restore it.
 
 use veritar_core::{KnownSecrets, escaped_path, escaped_short};
-use veritar_history::Baseline;
-use veritar_history::document::{Overall, Receipt, last_without_baseline};
+use veritar_history::document::{ChainPosition, Overall, Receipt, last_without_baseline};
+use veritar_history::{Baseline, ItemChoices};
 use veritar_verify::verify_with_facts;
 
 use super::BackupOptions;
 use crate::context::BackupContext;
 use crate::error::BackupError;
+use crate::jobs::{join_job, presence_on_disk};
 use crate::product::Inspection;
 use crate::publish::{ArchiveCondition, Pruner, Retention, TargetDirectory};
 use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
@@ -42,7 +43,7 @@ pub(super) fn join_series(
     // may be continued by any machine, so its receipts name no machine.
     let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
-    receipt.inherit_sizes(&series.receipts);
+    join_job(receipt, &series, &presence_on_disk, &directory);
     Ok(series)
 }
 
@@ -52,12 +53,13 @@ pub(super) fn join_series(
 /// retention could otherwise delete the last copy of an item that the new backup lacks. The same applies to the last
 /// backup of each joined series.
 pub(super) fn baseline(
+    next: &Receipt,
     series: &JoinedSeries,
     directory: &TargetDirectory,
     options: &BackupOptions,
     context: &BackupContext,
 ) -> Baseline {
-    let mut baseline = series.baseline(|archive| directory.full_receipt(archive)?.baseline);
+    let mut baseline = series.baseline(next, |archive| directory.full_receipt(archive)?.baseline);
 
     let mut unread = last_without_baseline(series.receipts.iter());
     baseline.read_archives.retain(|archive| unread.iter().any(|last| last.archive == *archive));
@@ -91,7 +93,7 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
         let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
         let Ok(verified) = verify_with_facts(archive, &options.verify, &mut secrets) else { continue };
         let census = verified.facts.census.as_deref();
-        earlier.add_to_baseline(baseline, census, !earlier.is_unencrypted(), &options.items);
+        earlier.add_to_baseline(baseline, census, !earlier.is_unencrypted(), &choices_for(earlier, options));
         if census.is_some() {
             baseline.read_archives.insert(earlier.archive.clone());
         }
@@ -157,9 +159,17 @@ impl EarlierArchives for StoredArchives<'_> {
     }
 }
 
-/// Returns the receipt of the last backup of the series that passed.
-pub(super) fn latest_good(series: &JoinedSeries) -> Option<&Receipt> {
-    series.receipts.iter().rfind(|receipt| receipt.has_passed())
+/// Returns the user's decisions about the items in the series of `receipt`.
+pub(super) fn choices_for(receipt: &Receipt, options: &BackupOptions) -> ItemChoices {
+    // An audit adds details to the name in parentheses, such as the host.
+    let is_its_name =
+        |name: &str| name.strip_prefix(&receipt.family).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("));
+    options.items.for_series(is_its_name)
+}
+
+/// Returns the receipt of the last good backup that `next` is compared with.
+pub(super) fn latest_good<'s>(series: &'s JoinedSeries, next: &Receipt) -> Option<&'s Receipt> {
+    series.peers(next).pop()
 }
 
 /// Returns the receipt that the backup will have if it passes, so that deletions can be planned in advance. Until the
@@ -167,11 +177,16 @@ pub(super) fn latest_good(series: &JoinedSeries) -> Option<&Receipt> {
 pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt {
     let mut assumed = receipt.clone();
     assumed.verdict = Overall::Pass;
-    let Some(latest) = latest_good(series) else { return assumed };
+    let Some(latest) = latest_good(series, receipt) else { return assumed };
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
+        assumed.chain = latest.chain.as_ref().filter(|chain| chain.is_incremental).map(|_| ChainPosition {
+            is_incremental: true,
+            builds_on: vec![latest.archive.clone()],
+            ..ChainPosition::default()
+        });
         let stored = |archive: &str| series.receipts.iter().find(|known| known.archive == archive)?.baseline.clone();
-        let mut baseline = series.baseline(stored);
+        let mut baseline = series.baseline(receipt, stored);
         let to_read = last_without_baseline(series.receipts.iter());
         baseline.read_archives.extend(to_read.iter().map(|last| last.archive.clone()));
         assumed.baseline = Some(baseline);

@@ -57,17 +57,19 @@ pub(super) fn needed_by<'i>(kept: &BTreeSet<&str>, receipts: &[&'i Receipt]) -> 
     let newest_first = in_order(&positions, Timestamp::MAX).into_iter().rev().filter_map(|index| receipts.get(index));
 
     let mut needed = BTreeSet::new();
+    let mut named = BTreeSet::new();
     let mut hosts_in_need = BTreeSet::new();
     let mut is_next_incremental = false;
     for receipt in newest_first {
         let host = receipt.machine.as_ref().map(|machine| (&machine.id, &machine.host));
-        let is_needed = hosts_in_need.remove(&host) || is_next_incremental;
+        let is_needed = hosts_in_need.remove(&host) || is_next_incremental || named.contains(&receipt.archive);
         if is_needed {
             needed.insert(receipt.archive.as_str());
         }
         is_next_incremental = (is_needed || kept.contains(receipt.archive.as_str())) && receipt.may_be_incremental();
         if is_next_incremental {
             hosts_in_need.insert(host);
+            named.extend(receipt.chain.iter().flat_map(|chain| &chain.builds_on));
         }
     }
     needed

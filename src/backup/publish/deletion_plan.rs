@@ -2,9 +2,9 @@
 //! backup, in dry runs, and by `prune`.
 //!
 //! Every archive is kept unless the retention policy lets it expire **and** it has a [`Witness`]: a newer archive that
-//! is kept, is intact now, backs up the same thing, opens with the same secret, is not much smaller, and has no new
-//! sign of lost data. This module does no I/O. When it needs to know whether an archive is intact, it lists the
-//! archive in [`DeletionPlan::to_check`], and the caller checks it.
+//! is kept, is intact now, backs up the same thing with no narrower scope, opens with the same secret, is not much
+//! smaller, and has no new sign of lost data. This module does no I/O. When it needs to know whether an archive is
+//! intact, it lists the archive in [`DeletionPlan::to_check`], and the caller checks it.
 //!
 //! An incremental archive is never a witness. If it is kept, so are all archives back to its *base*, which is the last
 //! full backup before it.
@@ -16,10 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use veritar_history::Loss;
-use veritar_history::document::{Receipt, SeriesDecisions, SeriesId, is_much_smaller, last_without_baseline};
+use veritar_history::document::{Jobs, Receipt, SeriesDecisions, SeriesId, is_much_smaller, last_without_baseline};
 
 use super::chains::{Chain, chains, needed_by};
-use super::keep::{KeepReason, Retention, keep_in_both_orders};
+use super::job_policy::{JobSelection, keep_by_job};
+use super::keep::{KeepReason, Retention};
 
 /// The state of an archive file, as far as this run has checked it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -127,7 +128,12 @@ pub struct DeletionPlan<'i> {
 }
 
 /// Plans which archives of `series` to delete under `policy`.
-pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &Retention) -> DeletionPlan<'i> {
+pub fn plan_deletions<'i>(
+    inventory: &'i Inventory,
+    series: &SeriesId,
+    policy: &Retention,
+    selection: JobSelection,
+) -> DeletionPlan<'i> {
     let mut plan = DeletionPlan::default();
     if *policy == Retention::default() {
         return plan;
@@ -136,11 +142,12 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
     let archives = inventory.archives_of(series);
     let conditions = WitnessConditions::new(&archives, &inventory.decisions, series);
     let counted: Vec<&StoredArchive> = archives.iter().copied().filter(|archive| archive.is_counted()).collect();
-    let times: Vec<_> = counted.iter().map(|archive| archive.receipt.created).collect();
-    let by_policy = keep_in_both_orders(&times, policy);
+    let receipts: Vec<&Receipt> = counted.iter().map(|archive| &archive.receipt).collect();
+    let by_policy = keep_by_job(&receipts, &conditions.jobs, &inventory.decisions, policy, selection);
 
     // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
+    let mut named_as_base: BTreeSet<&String> = BTreeSet::new();
     let chains = chains_of_counted(&archives);
     for ((archive, chain), mut reasons) in counted.into_iter().zip(chains).zip(by_policy).rev() {
         if archive.condition == ArchiveCondition::NotWritten {
@@ -151,6 +158,9 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
         }
         // An incremental archive needs its predecessor, which in turn needs its own unless it is a full backup.
         if reasons.is_empty() && survivors.last().is_some_and(|next| next.receipt.may_be_incremental()) {
+            reasons.push(KeepReason::NeededByIncremental);
+        }
+        if reasons.is_empty() && named_as_base.contains(&archive.receipt.archive) {
             reasons.push(KeepReason::NeededByIncremental);
         }
         if reasons.is_empty() {
@@ -169,6 +179,7 @@ pub fn plan_deletions<'i>(inventory: &'i Inventory, series: &SeriesId, policy: &
             }
         }
         survivors.push(archive);
+        named_as_base.extend(archive.receipt.chain.iter().flat_map(|chain| &chain.builds_on));
         plan.kept.push((&archive.receipt, reasons));
     }
     plan.deletions.reverse();
@@ -227,6 +238,7 @@ enum WitnessSearch<'i> {
 /// The conditions that a witness must meet within one series.
 struct WitnessConditions<'a> {
     decisions: &'a SeriesDecisions,
+    jobs: Jobs<'a>,
     /// For each machine identifier, the host name before its last rename. The rename is only assumed, and the old name
     /// may belong to a clone that still exists. An archive under the new name must therefore not replace one under the
     /// old name.
@@ -259,7 +271,8 @@ impl<'a> WitnessConditions<'a> {
         let compared = archives.iter().map(|archive| &archive.receipt).filter(|receipt| receipt.baseline.is_some());
         let released = ReleasedSecrets::new(archives, decisions, series);
         let last_without_baseline = last_without_baseline(archives.iter().map(|archive| &archive.receipt));
-        Self { decisions, previous_hosts, released, compared: compared.collect(), last_without_baseline }
+        let jobs = Jobs::of(archives.iter().map(|archive| &archive.receipt));
+        Self { decisions, jobs, previous_hosts, released, compared: compared.collect(), last_without_baseline }
     }
 
     /// Returns the receipt that lists what `backup` lacks. An earlier release lists nothing, so its backups are assumed
@@ -299,19 +312,28 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::Secret);
         }
 
-        candidates.retain(|newer| !has_shrunk(&newer.receipt, old) && !has_shrunk(&newer.receipt, chain.base));
-        candidates.retain(|newer| !chain.has_outgrown(old, &newer.receipt));
+        candidates.retain(|newer| self.may_replace_scope(&newer.receipt, old));
+        if candidates.is_empty() {
+            return WitnessSearch::NotFound(KeepReason::WiderScope);
+        }
+
+        // A narrower backup is expected to have less. If the job has also moved, that may be a loss all the same.
+        let is_narrowed = |newer: &StoredArchive| !newer.receipt.covers(old) && newer.receipt.has_same_writer(old);
+        let is_smaller =
+            |newer: &Receipt| has_shrunk(newer, old) || has_shrunk(newer, chain.base) || chain.has_outgrown(old, newer);
+        candidates.retain(|newer| is_narrowed(newer) || !is_smaller(&newer.receipt));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::Larger);
         }
 
         // A warning that both archives have does not count. Otherwise, a harmless one would stop all deletions.
-        candidates.retain(|newer| newer.receipt.loss_evidence().further_loss(&chain.losses).is_none());
+        candidates
+            .retain(|newer| is_narrowed(newer) || newer.receipt.loss_evidence().further_loss(&chain.losses).is_none());
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::PossibleLoss);
         }
 
-        candidates.retain(|newer| was_compared_with(self.with_losses(&newer.receipt), old));
+        candidates.retain(|newer| is_narrowed(newer) || was_compared_with(self.with_losses(&newer.receipt), old));
         candidates.retain(|newer| !self.is_unread(self.with_losses(&newer.receipt), old));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::NotCompared);
@@ -353,6 +375,16 @@ impl<'a> WitnessConditions<'a> {
         !newer.is_from_other_machine(old) || self.decisions.acceptance_of(old).is_some()
     }
 
+    /// Returns whether `newer` includes all that `old` does, or the user has accepted that it does not. Only the heir
+    /// of a job can replace its archives, because the losses of any other job say nothing about them.
+    fn may_replace_scope(&self, newer: &Receipt, old: &Receipt) -> bool {
+        if newer.is_of_job(old) || newer.job.is_none() || old.job.is_none() {
+            return true;
+        }
+        let is_by_heir = self.jobs.heir(old).is_some_and(|heir| heir.is_of_job(newer));
+        is_by_heir && (newer.covers(old) || self.decisions.acceptance_of(old).is_some())
+    }
+
     /// Returns whether `old` is the last backup of a joined series, and `newer` knows nothing about its contents.
     fn is_unread(&self, newer: &Receipt, old: &Receipt) -> bool {
         let was_read = newer.baseline.as_ref().is_some_and(|baseline| baseline.read_archives.contains(&old.archive));
@@ -372,8 +404,19 @@ impl<'a> WitnessConditions<'a> {
             let last = self.compared.iter().find(|receipt| receipt.archive == loss.last.archive);
             last.is_none_or(|last| was_compared_with(last, old))
         };
-        let mut losses = self.with_losses(newer).protected_losses();
-        losses.any(|loss| old.sequence <= loss.last.sequence && still_counts(loss) && is_in_same_history(loss))
+        let is_accepted_omission = |loss: &&Loss| {
+            let acceptance = self.decisions.acceptance_of(old);
+            loss.since.is_some_and(|since| newer.narrowed_at() == Some(since))
+                && acceptance.is_some_and(|acceptance| acceptance.covers_omission(loss))
+        };
+        let mut losses = self.with_losses(newer).protected_losses().filter(|loss| !is_accepted_omission(loss));
+        let may_have_item = |loss: &Loss| {
+            // Another job may have backed up the item after this one last did.
+            let is_in_between = loss.last.time < old.created && loss.since.is_some_and(|since| old.created < since);
+            let is_of_other_job = old.job.is_some() && !newer.is_of_job(old);
+            (old.sequence <= loss.last.sequence && is_in_same_history(loss)) || (is_in_between && is_of_other_job)
+        };
+        losses.any(|loss| may_have_item(loss) && still_counts(loss))
     }
 
     /// Returns whether the secret of `newer` opens `old`, or the user has accepted the change between their secrets.

@@ -56,6 +56,10 @@ pub enum KeepReason {
     Within,
     /// The archive has expired, but an incremental archive that is kept cannot be restored without it.
     NeededByIncremental,
+    /// The archive belongs to another job of the series, whose own options decide about it.
+    OtherJob,
+    /// The archive has expired, but all newer ones leave out something that it includes.
+    WiderScope,
     /// The archive has expired, but holds more than twice as much data as any newer archive that could replace it.
     Larger,
     /// The archive has expired, but every newer archive that could replace it has a new warning about lost data.
@@ -88,6 +92,8 @@ impl KeepReason {
             Self::Yearly => "--keep-yearly",
             Self::Within => "--keep-within",
             Self::NeededByIncremental => "needed by an incremental backup",
+            Self::OtherJob => "made by another job",
+            Self::WiderScope => "last archive with a wider scope",
             Self::Larger => "larger",
             Self::PossibleLoss => "newer archives may have lost data",
             Self::LastCopy => "last copy of lost data",

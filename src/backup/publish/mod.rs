@@ -39,6 +39,8 @@ mod unmanaged;
 mod receipts;
 mod parity;
 mod path_record;
+mod run_marker;
+mod job_policy;
 mod error;
 mod writer;
 
@@ -47,6 +49,7 @@ pub use error::PublishError;
 pub use failed::expired_failed;
 pub use files::Files;
 pub use holds::held_archives;
+pub use job_policy::JobSelection;
 pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
 pub(crate) use mount::decode_mount_path;

@@ -17,6 +17,7 @@ use veritar_history::document::{Receipt, SeriesId};
 use super::chains::chains;
 use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};
 use super::files::Files;
+use super::job_policy::JobSelection;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, History, archive_state, is_file};
 use super::{PublishError, Target, TargetDirectory, holds, names, recheck};
@@ -43,6 +44,11 @@ pub struct Expired {
 }
 
 impl Expired {
+    /// Returns the number of archives that have expired, and are kept only for the sake of incremental backups.
+    pub(crate) fn kept_for_increments(&self) -> usize {
+        self.kept.iter().filter(|(_, reasons)| reasons[..] == [KeepReason::NeededByIncremental]).count()
+    }
+
     /// Returns [`Self::warnings`], plus a warning for each mismatched or damaged archive.
     pub fn all_warnings(&self) -> Vec<String> {
         let damaged = self.damaged.iter().map(|path| damage_warning(path));
@@ -99,13 +105,13 @@ impl Pruner {
 
     /// Deletes the expired archives of `series`.
     pub fn prune(&mut self, series: &SeriesId) -> Expired {
-        self.run(self.mode, None, |_| Some(series.clone()))
+        self.run(self.mode, None, JobSelection::All, |_| Some(series.clone()))
     }
 
     /// Deletes the expired archives in the series of `published`, which this run has written and verified.
     pub(crate) fn prune_after(&mut self, published: &Receipt) -> Expired {
         self.checked.insert(published.archive.clone(), ArchiveCondition::Intact);
-        self.run(self.mode, None, |inventory| inventory.series_of(&published.archive))
+        self.run(self.mode, None, JobSelection::Newest, |inventory| inventory.series_of(&published.archive))
     }
 
     /// Reports what [`Self::prune_after`] will do once `next` is published.
@@ -149,7 +155,7 @@ impl Pruner {
         let mut receipt = next.clone();
         NEXT_ARCHIVE.clone_into(&mut receipt.archive);
         let next = StoredArchive { receipt, condition, is_held: false };
-        self.run(mode, Some(next), |inventory| inventory.series_of(NEXT_ARCHIVE))
+        self.run(mode, Some(next), JobSelection::Newest, |inventory| inventory.series_of(NEXT_ARCHIVE))
     }
 
     /// Applies the policy to the series that `select` chooses, and reads archives until the plan needs no more checks.
@@ -157,6 +163,7 @@ impl Pruner {
         &mut self,
         mode: Mode,
         next: Option<StoredArchive>,
+        jobs: JobSelection,
         select: impl Fn(&Inventory) -> Option<SeriesId>,
     ) -> Expired {
         if self.policy == Retention::default() {
@@ -173,7 +180,7 @@ impl Pruner {
 
         // Each round settles the condition of one archive, so the loop ends.
         loop {
-            let plan = plan_deletions(&inventory, &series, &self.policy);
+            let plan = plan_deletions(&inventory, &series, &self.policy, jobs);
             let Some(receipt) = plan.to_check.first() else { return self.apply(&plan, mode) };
 
             let name = receipt.archive.clone();

@@ -74,6 +74,7 @@ pub(crate) trait RecordRun {
 impl RecordRun for Receipt {
     fn add_inspection(&mut self, inspection: &Inspection) {
         self.family.clone_from(&inspection.family);
+        self.scope.clone_from(&inspection.scope);
         for (name, value) in &inspection.facts {
             self.add_fact(name, value.clone());
         }
@@ -99,6 +100,7 @@ impl RecordRun for Receipt {
             self.add_fact(name, value.clone());
         }
         self.warnings.extend(report.warnings.iter().cloned());
+        self.changed_files.extend(report.changed_files.iter().cloned());
     }
 
     fn set_written(&mut self, written: &WrittenArchive) {

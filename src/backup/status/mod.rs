@@ -11,6 +11,7 @@
 //!
 //! A *good* backup has passed verification, and its archive still exists.
 
+mod jobs;
 mod prometheus;
 mod receipts;
 mod shrinkage;
@@ -25,11 +26,12 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_path, shell_quoted};
-use veritar_history::document::{Overall, SeriesId, Tool, is_origin};
+use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId, Tool, is_origin};
 use veritar_history::{Baseline, Loss, SeriesPosition, in_order};
 use veritar_report::schema_of;
 
 use crate::publish::Target;
+use jobs::JobStatus;
 use receipts::{FoundRun, RunKind};
 use shrinkage::Shrinkage;
 
@@ -41,6 +43,9 @@ const NOT_LOCKED: &str = "the last good backup lacks the protection that --objec
 
 /// The message for a backup whose PAR2 files were never written, or were deleted.
 const NO_PARITY: &str = "the PAR2 files of the last good backup are missing; run the backup again";
+
+/// The message for an incremental backup whose chain lacks a run.
+const CHAIN_GAP: &str = "the chain of the last backup lacks a run; make a full backup";
 
 /// The message for a series whose last run published no archive.
 const LAST_RUN_FAILED: &str = "the last run failed";
@@ -136,6 +141,8 @@ struct Series {
     /// The databases, tables and directories of earlier backups that the last good backup lacks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     losses: Vec<Loss>,
+    #[serde(flatten)]
+    jobs: JobStatus,
     /// Whether another host writes the series with the same machine identifier.
     #[serde(skip)]
     is_clone: bool,
@@ -237,8 +244,7 @@ impl Status {
         let mut series = Vec::new();
         for ((product, id), runs) in found {
             if self.select(&product, &id, &runs, expected) {
-                let ended = decisions.on(&id.name).ended;
-                series.push(Series::new(&path, product, id, runs, ended, expected.max_age, now));
+                series.push(Series::new(&path, product, id, runs, &decisions, expected.max_age, now));
             }
         }
 
@@ -314,7 +320,7 @@ impl Series {
         product: String,
         SeriesId { name, machine, host: clone_host, .. }: SeriesId,
         mut runs: Vec<FoundRun>,
-        ended: Option<jiff::Timestamp>,
+        decisions: &SeriesDecisions,
         max_age: Option<Duration>,
         now: jiff::Timestamp,
     ) -> Self {
@@ -336,8 +342,17 @@ impl Series {
         let is_comparable =
             |run: &&FoundRun| run.kind == RunKind::Good && run.receipt.plan_entry.as_ref() == plan_entry;
         let comparable: Vec<&FoundRun> = runs.iter().copied().filter(is_comparable).collect();
-        let shrank = Shrinkage::find(&comparable);
+        let receipts: Vec<&Receipt> = comparable.iter().map(|run| &run.receipt).collect();
+        let mut jobs = JobStatus::of(&receipts, decisions);
+        let is_of_last_job = |run: &&FoundRun| {
+            run.receipt.job.is_none() || last_good.is_some_and(|last| last.receipt.is_of_job(&run.receipt))
+        };
+        let shrank = Shrinkage::find(&comparable.iter().copied().filter(is_of_last_job).collect::<Vec<_>>());
         let baseline = comparable.iter().rev().find_map(|run| run.receipt.baseline.as_ref());
+
+        let mut losses: Vec<Loss> = baseline.into_iter().flat_map(Baseline::reported).cloned().collect();
+        jobs.other_losses.retain(|other| losses.iter().all(|loss| loss.name != other.name));
+        losses.append(&mut jobs.other_losses);
 
         let mut unopened = 0;
         let mut secret_changed = None;
@@ -352,9 +367,12 @@ impl Series {
         }
 
         // If there is a good backup after the user ended the series, the series is active again.
-        let ended = ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
-        let (overall, problem) =
-            if ended.is_some() { (Overall::Pass, None) } else { check_series(&runs, last_good, max_age) };
+        let ended = decisions.on(&name).ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
+        let (overall, problem) = match check_series(&runs, last_good, max_age) {
+            _ if ended.is_some() => (Overall::Pass, None),
+            (Overall::Pass, _) if jobs.chain_gap.is_some() => (Overall::Fail, Some(CHAIN_GAP.to_owned())),
+            result => result,
+        };
         let last_good = last_good.map(|run| run.run.clone());
 
         Self {
@@ -377,7 +395,8 @@ impl Series {
             failures_since: failures.len(),
             last_failure: failures.last().map(|run| run.run.clone()),
             shrank,
-            losses: baseline.into_iter().flat_map(Baseline::reported).cloned().collect(),
+            losses,
+            jobs,
             is_clone: clone_host.is_some(),
         }
     }

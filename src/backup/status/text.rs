@@ -4,11 +4,11 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{counted, counted_as, human_bytes};
-use veritar_history::Loss;
+use veritar_core::{counted, counted_as, human_bytes, shell_quoted};
 use veritar_history::document::Overall;
 use veritar_report::{TextWriter, styled_verdict};
 
+use super::jobs::WiderArchive;
 use super::{Series, Status};
 
 const MINUTE: i64 = 60;
@@ -109,13 +109,32 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
     if let Some(shrinkage) = &series.shrank {
         rows.push(("size", shrinkage.to_string()));
     }
-    for warning in series.losses.iter().map(Loss::warning) {
+    for warning in series.losses.iter().map(|loss| loss.warning(&series.name)) {
         if !rows.iter().any(|(_, text)| text.contains(&warning)) {
             rows.push(("warning", warning));
         }
     }
+    let jobs = &series.jobs;
+    if !jobs.changed_files.is_empty() {
+        rows.push((
+            "changed",
+            format!("{} changed while being read, and may be inconsistent", jobs.changed_files.join(", ")),
+        ));
+    }
+    rows.extend(jobs.chain_gap.clone().map(|gap| ("chain", gap)));
+    for archive in &jobs.other_jobs {
+        rows.push(("other job", format!("last wrote {archive}")));
+    }
+    for WiderArchive { archive, omissions } in &jobs.wider_archives {
+        let accept = format!("veritar series {} --accept {}", shell_quoted(&series.folder), shell_quoted(&series.name));
+        rows.push((
+            "wider",
+            format!("{archive} is kept, because newer backups leave out {omissions}; to release it, run `{accept}`"),
+        ));
+    }
 
     rows.push(("kept", counted(series.good_archives, "good archive")));
+    rows.extend(jobs.retention.clone().map(|text| ("retention", text)));
     if let Some(last) = &series.last_lost {
         let lost = series.lost_archives;
         let newest = if lost > 1 { "the newest is " } else { "" };

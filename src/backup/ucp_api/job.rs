@@ -267,6 +267,7 @@ impl BackupJob<'_> {
                 ("ucp-bytes", bytes.to_string()),
             ],
             warnings: if self.options.keep_copy { vec![own_copy.remaining_warning()] } else { Vec::new() },
+            ..ProductReport::default()
         })
     }
 

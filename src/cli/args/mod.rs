@@ -24,7 +24,7 @@ use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum};
 use jiff::tz::TimeZone;
-use veritar_history::{GroupRule, Grouping, ItemChoices};
+use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices};
 
 use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
@@ -160,10 +160,14 @@ impl GroupArgs {
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ItemArgs {
-    /// Accept that a database, table or directory of earlier backups is gone (repeatable)
+    /// Accept that an item of earlier backups is gone (repeatable)
     ///
-    /// Give the name that the finding shows. It also covers everything below that name. `veritar backup` records the
-    /// decision in the receipt, so one run with this option is enough.
+    /// Give the value that the finding shows, `ITEM@TIME@SERIES`. It covers that one loss of the item and of everything
+    /// below it. `ITEM` alone covers every loss of it in every series.
+    ///
+    /// On the command line of `veritar backup`, the option applies to the series of that run, and lets retention delete
+    /// the last copy. The receipt records the decision, so one run is enough. A value from the configuration, the
+    /// environment or `[common]` never permits a deletion.
     #[arg(long, value_name = "NAME", env = "VERITAR_ACCEPT_LOSS", help_heading = "Checks", hide_short_help = true)]
     accept_loss: Vec<String>,
     /// Report the loss of a directory or table although it looks temporary (repeatable)
@@ -176,7 +180,8 @@ pub(crate) struct ItemArgs {
 
 impl ItemArgs {
     pub(crate) fn choices(&self) -> ItemChoices {
-        ItemChoices { accepted: self.accept_loss.clone(), watched: self.watch_item.clone() }
+        let accepted = self.accept_loss.iter().map(|text| AcceptedLoss::parse(text)).collect();
+        ItemChoices { accepted, silenced: Vec::new(), watched: self.watch_item.clone() }
     }
 }
 

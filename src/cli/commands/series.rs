@@ -37,7 +37,7 @@ pub(crate) struct SeriesArgs {
     #[arg(value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folder: Target,
-    /// Accept a changed host, passphrase or key
+    /// Accept a changed host, passphrase or key, or a narrower scope
     ///
     /// After such a change, veritar keeps the newest archive from before the change, in case the change was a mistake.
     /// Once you accept the change, the --keep options may delete the earlier archives. This covers only the archives

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
-use jiff::Timestamp;
+use jiff::SignedDuration;
 use veritar_audit::{Freshness, include_replaced_archives};
-use veritar_core::shell_quoted;
+use veritar_core::{base_name_str, shell_quoted};
 use veritar_history::document::Overall;
-use veritar_history::{Baseline, ItemChoices, Sighting};
+use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::{Error, Verdict, Verification, VerifyOptions};
@@ -147,15 +147,34 @@ fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baselin
         }
     };
     let mut baseline = Baseline::default();
-    baseline.add(&*census?, Sighting { archive, ..Sighting::default() }, &ItemChoices::default());
+    let time = path.metadata().and_then(|metadata| metadata.modified()).ok().and_then(|time| time.try_into().ok());
+    baseline.add(&*census?, Sighting { archive, sequence: 0, time: time.unwrap_or_default() }, &ItemChoices::default());
     Some(baseline)
 }
 
-fn add_losses(mut baseline: Baseline, verified: &mut Verification, choices: &ItemChoices, options: &VerifyOptions) {
+/// Adds a finding for each item of the previous backup that `verified` lacks.
+fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemChoices, options: &VerifyOptions) {
     let Some(census) = verified.facts.census.as_ref().filter(|_| verified.verdict != Verdict::Fail) else { return };
-    baseline.add(census, Sighting { time: Timestamp::now(), ..Sighting::default() }, choices);
-    for loss in baseline.reported() {
-        verified.outcome.add_finding(loss.finding("this archive"), options);
+    let series = stable_path(base_name_str(&baseline.latest().archive).as_bytes());
+    let choices = choices.for_series(|name| short_name(name) == short_name(&series));
+    // The time of this archive may be unknown, but that of a loss must be the same whenever it is verified.
+    let time = baseline.latest().time.checked_add(SignedDuration::from_secs(1)).unwrap_or_default();
+    let compare = |choices: &ItemChoices| {
+        let mut compared = baseline.clone();
+        compared.add(census, Sighting { time, ..Sighting::default() }, choices);
+        compared
+    };
+
+    let mut findings: Vec<_> = compare(&choices).reported().map(|loss| loss.finding("this archive", &series)).collect();
+    if let Some(compared) = choices.only_exact().as_ref().map(compare) {
+        let warning = |loss: &Loss| {
+            let accepted = choices.accepted.iter().find(|accepted| compared.covers(accepted, loss))?;
+            Some(loss.broad_acceptance(accepted, &series))
+        };
+        findings.extend(compared.reported().filter(|loss| loss.since == Some(time)).filter_map(warning));
+    }
+    for finding in findings {
+        verified.outcome.add_finding(finding, options);
     }
 }
 
@@ -228,7 +247,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
                     greatest_accepted_age = greatest_accepted_age.max(freshness.check(path, &options, outcome));
                 }
                 if let (Some(baseline), Some(outcome)) = (&baseline, outcomes.last_mut()) {
-                    add_losses(baseline.clone(), outcome, &choices, &options);
+                    add_losses(baseline, outcome, &choices, &options);
                 }
                 for outcome in outcomes {
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));

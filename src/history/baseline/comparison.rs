@@ -10,29 +10,22 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::acceptance::{AcceptedLoss, ItemChoices};
 use super::ancestry::Ancestry;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
 use super::sealing::sealed;
 use super::tracked::{Absence, Tracked};
-use crate::census::{Census, Item, ItemKind, Rank, ancestors};
+use crate::census::{Census, Item, ItemKind, Naming, Rank, ancestors};
 
 /// Retention keeps at most this many archives for lost tables and directories.
 const MAX_PROTECTED_ARCHIVES: usize = 5;
 
-/// The baseline remembers at most this many items that are not in the latest census, apart from lost databases.
+/// The baseline remembers at most this many items that are not in the latest census, apart from lost databases and
+/// named paths.
 const MAX_ABSENT_ITEMS: usize = 640;
 
 const WRITER_DIGITS: usize = 16;
-
-/// The user's decisions about items. A name also stands for all items below it.
-#[derive(Debug, Clone, Default)]
-pub struct ItemChoices {
-    /// The items whose loss is intended.
-    pub accepted: Vec<String>,
-    /// The items that are not volatile, whatever their names and their history suggest.
-    pub watched: Vec<String>,
-}
 
 /// What the backups of a series have contained so far.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -63,9 +56,14 @@ pub struct Baseline {
 }
 
 impl Baseline {
-    /// Returns a baseline that has seen all backups of a series. `stored` has their archive names and baselines, newest
-    /// first. `load` returns the baseline of an archive with its items, and is normally called only for the newest one.
-    pub fn of_series(stored: &[(&str, &Self)], mut load: impl FnMut(&str) -> Option<Self>) -> Self {
+    /// Returns a baseline that has seen all `stored` backups, which are archive names with baselines, newest first.
+    /// `whole_series` also has the baselines of other jobs. `load` returns the baseline of an archive with its items,
+    /// and is normally called only for the newest one.
+    pub fn of_series<'a>(
+        stored: &[(&str, &Self)],
+        whole_series: impl Iterator<Item = &'a Self>,
+        mut load: impl FnMut(&str) -> Option<Self>,
+    ) -> Self {
         let mut stored_with_census = stored.iter().filter(|(_, baseline)| !baseline.is_empty());
         let mut combined = stored_with_census.find_map(|(archive, _)| load(archive)).unwrap_or_default();
         for (archive, baseline) in stored_with_census {
@@ -75,7 +73,7 @@ impl Baseline {
                 combined.join(complete);
             }
         }
-        combined.ancestry.retain_writers_of(stored.iter().map(|(_, baseline)| &baseline.ancestry));
+        combined.ancestry.retain_writers_of(whole_series.map(|baseline| &baseline.ancestry));
         combined
     }
 
@@ -89,6 +87,11 @@ impl Baseline {
         self.losses.extend(other.losses.iter().cloned());
         self.joined.append(&mut other.joined);
         self.joined.push(other);
+    }
+
+    /// Returns the latest backup that was compared.
+    pub fn latest(&self) -> &Sighting {
+        &self.latest
     }
 
     /// Whether no backup was compared yet.
@@ -144,10 +147,26 @@ impl Baseline {
     }
 
     /// Removes the `accepted` items from the list of losses, as the next backup will.
-    pub fn hide_losses(&mut self, accepted: &[String]) {
+    pub fn hide_losses(&mut self, accepted: &[AcceptedLoss]) {
         let mut losses = std::mem::take(&mut self.losses);
-        losses.retain(|loss| !self.is_named_in(&loss.name, accepted));
+        losses.retain(|loss| !accepted.iter().any(|accepted| self.covers(accepted, loss)));
         self.losses = losses;
+    }
+
+    /// Whether an acceptance covers one of the losses of this baseline.
+    pub fn covers(&self, accepted: &AcceptedLoss, loss: &Loss) -> bool {
+        self.is_named_by(&loss.name, &accepted.item) && accepted.covers_period(loss.last.time, loss.began())
+    }
+
+    /// Forgets the items that have been absent since the backup at `since`, if `is_intended` says so.
+    pub fn forget_absent_since(&mut self, since: Timestamp, is_intended: impl Fn(&Loss) -> bool) {
+        let mut items = std::mem::take(&mut self.items);
+        items.retain(|name, tracked| {
+            let began_then = tracked.absence.as_ref().is_some_and(|absence| absence.since == since);
+            !(began_then && is_intended(&self.loss(name, tracked)))
+        });
+        self.items = items;
+        self.list_losses();
     }
 
     /// Returns the losses that are still reported.
@@ -157,18 +176,30 @@ impl Baseline {
 
     /// Returns the archive that retention gives up if another table or directory is lost.
     pub fn next_to_release(&self) -> Option<&Sighting> {
-        let protected = self.losses.iter().filter(|loss| loss.is_protected && !loss.is_severe);
+        let protected = self.losses.iter().filter(|loss| loss.is_protected && !loss.is_always_protected());
         let archives: BTreeMap<u64, &Sighting> = protected.map(|loss| (loss.last.sequence, &loss.last)).collect();
         archives.values().next().copied().filter(|_| archives.len() >= MAX_PROTECTED_ARCHIVES)
     }
 
     /// Whether one of `choices` names the item or one of its parents, in plain or in sealed form.
     pub fn is_named_in(&self, name: &str, choices: &[String]) -> bool {
-        choices.iter().filter(|choice| !choice.is_empty()).any(|choice| {
-            let choice = if choice == "." { "" } else { choice.trim_start_matches("./").trim_matches('/') };
-            let is_within = |parent: &str| ancestors(name).chain([name]).any(|path| path == parent);
-            is_within(choice) || self.salts().any(|salt| is_within(&sealed(choice, salt)))
-        })
+        choices.iter().any(|choice| self.is_named_by(name, choice))
+    }
+
+    fn is_named_by(&self, name: &str, choice: &str) -> bool {
+        let path = if choice == "." { "" } else { choice.trim_start_matches("./").trim_matches('/') };
+        let is_within = |parent: &str| ancestors(name).chain([name]).any(|path| path == parent);
+        !choice.is_empty() && (is_within(path) || self.salts().any(|salt| is_within(&sealed(path, salt))))
+    }
+
+    /// Whether the user has accepted that an item is not in the latest backup. `previous` is the backup before that.
+    fn is_accepted(&self, name: &str, tracked: &Tracked, previous: &Sighting, choices: &ItemChoices) -> bool {
+        let last_seen = tracked.last.as_ref().unwrap_or(previous).time;
+        let since = tracked.absence.as_ref().map_or(self.latest.time, |absence| absence.since);
+        let covers = |accepted: &AcceptedLoss| {
+            self.is_named_by(name, &accepted.item) && accepted.covers_period(last_seen, since)
+        };
+        choices.accepted.iter().any(covers)
     }
 
     fn salts(&self) -> impl Iterator<Item = &str> {
@@ -234,7 +265,8 @@ impl Baseline {
 
     fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
         // In a backup of logs, nothing is volatile.
-        let is_all_volatile = self.items.values().all(|tracked| tracked.item.is_volatile);
+        let is_all_volatile =
+            self.items.values().all(|tracked| tracked.item.is_volatile || tracked.item.naming != Naming::None);
         let mut moves =
             Moves { before: &self.items, census, is_second_backup: self.backups == 1, taken: BTreeSet::new() };
         let mut changed = Vec::new();
@@ -248,9 +280,12 @@ impl Baseline {
                 continue;
             }
             let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.rank);
-            let moved = if is_absent && tracked.absence.is_none() { moves.find(name, tracked) } else { None };
-            let is_accepted = self.is_named_in(name, &choices.accepted)
-                || now.is_some_and(|now| self.is_thinned_by(&choices.accepted, name, &tracked.item, now));
+            // If the user still names the path, its data is expected there.
+            let is_named = census.items.get(name).is_some_and(|now| now.naming == Naming::Path);
+            let may_have_moved = is_absent && tracked.absence.is_none() && (!is_named || name.is_empty());
+            let moved = if may_have_moved { moves.find(name, tracked) } else { None };
+            let is_accepted = self.is_accepted(name, tracked, previous, choices)
+                || now.is_some_and(|now| self.is_thinned_by_accepted(name, &tracked.item, now, previous, choices));
             if moved == Some(Move::Certain) || is_accepted {
                 changed.push((name.clone(), None));
                 continue;
@@ -259,12 +294,18 @@ impl Baseline {
             let mut tracked = tracked.clone();
             tracked.last.get_or_insert_with(|| previous.clone());
             if is_absent || tracked.absence.is_some() {
-                let is_loss =
-                    tracked.is_expected(self.backups, is_all_volatile || self.is_named_in(name, &choices.watched));
+                let is_watched = (is_all_volatile && tracked.item.naming == Naming::None)
+                    || is_named
+                    || self.is_named_in(name, &choices.watched);
+                let is_loss = tracked.is_expected(self.backups, is_watched);
                 let absence =
                     tracked.absence.get_or_insert(Absence { since: self.latest.time, is_loss, ..Absence::default() });
                 absence.backups = absence.backups.saturating_add(1);
-                absence.has_rest = now.is_some();
+                absence.has_rest =
+                    now.is_some_and(|now| now.amount() > 0 || now.kind != ItemKind::Directory || name.is_empty());
+                // A path that was left out for a while is expected again once it is named again.
+                absence.is_loss |= is_named && !absence.is_named && tracked.item.naming == Naming::Path;
+                absence.is_named = is_named;
                 tracked.item.is_minor |= moved == Some(Move::Possible);
             } else if census.is_incremental {
                 // The item is unchanged.
@@ -280,13 +321,20 @@ impl Baseline {
         }
     }
 
-    /// Whether the directory `name` has shrunk only because it has lost `accepted` subdirectories.
-    fn is_thinned_by(&self, accepted: &[String], name: &str, before: &Item, now: &Item) -> bool {
+    /// Whether the directory `name` has shrunk only because it has lost subdirectories, and those losses are accepted.
+    fn is_thinned_by_accepted(
+        &self,
+        name: &str,
+        before: &Item,
+        now: &Item,
+        previous: &Sighting,
+        choices: &ItemChoices,
+    ) -> bool {
         let mut accepted_files: u64 = 0;
         for (inner, tracked) in &self.items {
             let is_inside = tracked.item.kind == ItemKind::Directory && ancestors(inner).any(|parent| parent == name);
-            let is_outermost = || !ancestors(inner).any(|parent| self.is_named_in(parent, accepted));
-            if is_inside && self.is_named_in(inner, accepted) && is_outermost() {
+            let is_accepted = |path: &str| self.is_accepted(path, tracked, previous, choices);
+            if is_inside && is_accepted(inner) && !ancestors(inner).any(is_accepted) {
                 accepted_files = accepted_files.saturating_add(tracked.item.amount());
             }
         }
@@ -299,7 +347,8 @@ impl Baseline {
         let mut losses = Vec::new();
         for (name, tracked) in self.items.iter().filter(|(_, tracked)| tracked.is_lost()) {
             let covers = |parent: &Tracked| {
-                parent.is_lost() && parent.last == tracked.last && (parent.is_severe() || !tracked.is_severe())
+                let is_as_protected = parent.is_severe() || !(tracked.is_severe() || tracked.is_still_named());
+                parent.is_lost() && parent.last == tracked.last && is_as_protected
             };
             let is_covered = ancestors(name)
                 .filter_map(|parent| self.items.get(parent))
@@ -307,11 +356,16 @@ impl Baseline {
             let is_explained = tracked.is_only_thinned()
                 && self.items.iter().any(|(other, inner)| {
                     inner.is_lost()
+                        && inner.last == tracked.last
                         && inner.item.kind == ItemKind::Directory
                         && ancestors(other).any(|parent| parent == name)
                 });
             if !is_covered && !is_explained {
-                losses.push(self.loss(name, tracked));
+                // A lost subdirectory stands for the named path that it has emptied.
+                let mut around = ancestors(name).filter_map(|parent| self.items.get(parent));
+                let is_named =
+                    tracked.is_still_named() || around.any(|parent| parent.is_lost() && parent.is_still_named());
+                losses.push(Loss { is_named, ..self.loss(name, tracked) });
             }
         }
 
@@ -323,10 +377,10 @@ impl Baseline {
         }
 
         let archives: BTreeSet<u64> =
-            losses.iter().filter(|loss| !loss.is_severe).map(|loss| loss.last.sequence).collect();
+            losses.iter().filter(|loss| !loss.is_always_protected()).map(|loss| loss.last.sequence).collect();
         let oldest_protected = archives.into_iter().rev().take(MAX_PROTECTED_ARCHIVES).next_back().unwrap_or_default();
         for loss in &mut losses {
-            loss.is_protected = loss.is_severe || loss.last.sequence >= oldest_protected;
+            loss.is_protected = loss.is_always_protected() || loss.last.sequence >= oldest_protected;
         }
         losses.sort_by_key(|loss| Reverse((loss.is_severe, loss.last.sequence, loss.bytes)));
         self.losses = losses;
@@ -343,6 +397,8 @@ impl Baseline {
             has_rest: tracked.absence.as_ref().is_some_and(|absence| absence.has_rest),
             backups: tracked.streak,
             last: tracked.last.clone().unwrap_or_default(),
+            since: tracked.absence.as_ref().map(|absence| absence.since),
+            is_named: tracked.is_still_named(),
             is_reported: !tracked.is_long_gone(self.latest.time),
             is_protected: true,
         }
@@ -353,7 +409,9 @@ impl Baseline {
             self.losses.iter().filter(|loss| loss.is_protected).map(|loss| &loss.name).collect();
         self.items.retain(|name, tracked| !tracked.is_long_gone(self.latest.time) || protected.contains(name));
 
-        let may_go = |(_, tracked): &(&String, &Tracked)| !(tracked.is_severe() && tracked.is_lost());
+        let may_go = |(_, tracked): &(&String, &Tracked)| {
+            !((tracked.is_severe() || tracked.is_still_named()) && tracked.is_lost())
+        };
         let importance = |(name, tracked): (&String, &Tracked)| {
             Some((protected.contains(name), tracked.is_severe(), tracked.last.as_ref()?.sequence, name.clone()))
         };

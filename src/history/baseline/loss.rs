@@ -2,12 +2,13 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, counted, escaped, human_bytes, shell_quoted};
 
+use super::acceptance::AcceptedLoss;
 use crate::census::ItemKind;
 
 /// One backup of a series.
@@ -49,6 +50,13 @@ pub struct Loss {
     pub backups: u64,
     /// The last backup that had it.
     pub last: Sighting,
+    /// The time of the first backup without it (RFC 3339). Receipts of earlier releases have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub since: Option<Timestamp>,
+    /// Whether a path that the user still names has lost its content.
+    #[serde(rename = "named", skip_serializing_if = "std::ops::Not::not")]
+    pub is_named: bool,
     /// Whether it is still reported. A warning ends after 30 days and five backups.
     #[serde(rename = "reported")]
     pub is_reported: bool,
@@ -58,11 +66,23 @@ pub struct Loss {
 }
 
 impl Loss {
+    /// Returns a time after the last backup with the item, and no later than the first one without it.
+    pub fn began(&self) -> Timestamp {
+        let just_after = || self.last.time.checked_add(SignedDuration::from_secs(1)).unwrap_or(self.last.time);
+        self.since.unwrap_or_else(just_after)
+    }
+
+    /// Whether retention keeps the last copy, however many other items are lost.
+    pub fn is_always_protected(&self) -> bool {
+        self.is_severe || self.is_named
+    }
+
     /// Returns the finding code for the loss.
     pub fn code(&self) -> &'static Code {
         match self.kind {
             ItemKind::Database => &code::LOSS_DATABASE,
             ItemKind::Table => &code::LOSS_TABLE,
+            ItemKind::File => &code::LOSS_FILE,
             ItemKind::Directory | ItemKind::Archive | ItemKind::Unread => &code::LOSS_DIRECTORY,
         }
     }
@@ -95,14 +115,15 @@ impl Loss {
         }
     }
 
-    /// Returns the option that accepts the loss.
-    pub fn option(&self) -> String {
+    /// Returns the option that accepts only this loss in `series`.
+    pub fn option(&self, series: &str) -> String {
         let name = if self.name.is_empty() { "." } else { &self.name };
-        format!("--accept-loss{}{}", if name.starts_with('-') { "=" } else { " " }, shell_quoted(name))
+        let value = AcceptedLoss::exact(name, self.began(), series).to_string();
+        format!("--accept-loss{}{}", if name.starts_with('-') { "=" } else { " " }, shell_quoted(&value))
     }
 
     /// Returns a warning that `archive` lacks the item.
-    pub fn finding(&self, archive: &str) -> Finding {
+    pub fn finding(&self, archive: &str, series: &str) -> Finding {
         let ((state, preposition), last) = (self.state(), escaped(self.last.archive.as_bytes()));
         let mut finding =
             Finding::new(self.code(), Location::whole(), format!("{} {state} {preposition} {archive}", self.subject()));
@@ -114,13 +135,13 @@ impl Loss {
         });
         finding.fix = Some(format!(
             "Keep {last}, and check the source and the backup job. If the change is intended, add `{}`.",
-            self.option()
+            self.option(series)
         ));
         finding
     }
 
     /// Describes the loss in one line that stays the same in later backups, so that it is new only once.
-    pub fn warning(&self) -> String {
+    pub fn warning(&self, series: &str) -> String {
         let hint = if self.is_sealed { "; `veritar audit` shows the name" } else { "" };
         format!(
             "{}: {} {}, and was last in {}; if that is intended, run the backup once with `{}`{hint}",
@@ -128,7 +149,19 @@ impl Loss {
             self.subject(),
             self.state().0,
             escaped(self.last.archive.as_bytes()),
-            self.option()
+            self.option(series)
         )
+    }
+
+    /// Returns a warning that `accepted` names only an item, and has hidden this loss.
+    pub fn broad_acceptance(&self, accepted: &AcceptedLoss, series: &str) -> Finding {
+        let message = format!(
+            "{} {}, which `--accept-loss {}` hides",
+            self.subject(),
+            self.state().0,
+            shell_quoted(&accepted.item)
+        );
+        let fix = format!("Check that this loss is intended, and replace the option with `{}`.", self.option(series));
+        Finding { fix: Some(fix), ..Finding::new(&code::LOSS_BROAD_ACCEPTANCE, Location::whole(), message) }
     }
 }

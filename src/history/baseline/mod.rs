@@ -3,6 +3,7 @@
 //! A comparison with the previous backup would find a loss normal on its second night. The baseline therefore keeps a
 //! lost item until it returns or the user accepts the loss.
 
+mod acceptance;
 mod ancestry;
 mod comparison;
 mod loss;
@@ -10,5 +11,6 @@ mod moves;
 mod sealing;
 mod tracked;
 
-pub use comparison::{Baseline, ItemChoices};
+pub use acceptance::{AcceptedLoss, ItemChoices};
+pub use comparison::Baseline;
 pub use loss::{Loss, Sighting};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::tracked::Tracked;
-use crate::census::{Census, Item, ItemKind, ancestors};
+use crate::census::{Census, Item, ItemKind, Naming, ancestors};
 
 /// Two amounts are alike if they differ by at most this fraction.
 const TOLERANCE_DIVISOR: u64 = 5;
@@ -39,6 +39,7 @@ impl Moves<'_> {
         match gone.item.kind {
             ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
             ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
+            ItemKind::File => None,
             _ => self.have_files_moved(name, &gone.item).then_some(Move::Certain),
         }
     }
@@ -108,6 +109,7 @@ impl Moves<'_> {
                 if is_archive(name)
                     || ancestors(name).take_while(|parent| parent != other).any(is_archive)
                     || old.is_volatile
+                    || (old.naming != Naming::None && item.naming == Naming::None)
                 {
                     return false;
                 }

@@ -7,16 +7,22 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::loss::Sighting;
-use crate::census::{Item, ItemKind, Rank};
+use crate::census::{Item, ItemKind, Naming, Rank};
 
 /// An item is expected once it had data in this many backups in a row.
 const MIN_STREAK: u64 = 3;
 
-/// A directory with fewer files is not reported.
+/// A path that a glob no longer names is expected only if it was named in at least this many backups in a row.
+const MIN_NAMED_STREAK: u64 = 2;
+
+/// A directory with fewer files is not reported, unless the user has named it.
 const MIN_FILES: u64 = 3;
 
 /// An item is lost if at most one in this many files or rows is left.
 const LOST_FACTOR: u64 = 10;
+
+/// A directory with more files is not taken for an empty mount point.
+const MAX_MARKER_FILES: u64 = 2;
 
 /// An item is volatile once it has been emptied and refilled this often.
 const VOLATILE_REFILLS: u64 = 2;
@@ -62,6 +68,9 @@ pub(super) struct Absence {
     /// Whether a small or empty rest is left.
     #[serde(rename = "rest")]
     pub(super) has_rest: bool,
+    /// Whether the user still names the path.
+    #[serde(rename = "named", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_named: bool,
 }
 
 fn is_zero(number: &u64) -> bool {
@@ -72,9 +81,11 @@ impl Tracked {
     /// Records that the latest backup has the item.
     pub(super) fn see(&mut self, item: Item, rank: Rank, is_size_known: bool) {
         if let Some(absence) = self.absence.take() {
-            self.refills = self.refills.saturating_add(1);
+            // A cache is refilled with other files. If the same ones return, their disk was not mounted.
+            let was_outage = item.kind != ItemKind::Table && self.item.names.resembles(item.names);
+            self.refills = if was_outage { 0 } else { self.refills.saturating_add(1) };
             // An item that was expected stays so.
-            self.streak = if absence.is_loss { self.streak.min(MIN_STREAK - 1) } else { 0 };
+            self.streak = if absence.is_loss { MIN_STREAK - 1 } else { 0 };
         }
         let is_comparable = self.streak > 0 && self.item.count.is_some() == item.count.is_some();
         self.before = Some(self.item.amount()).filter(|before| is_comparable && *before < item.amount());
@@ -96,6 +107,10 @@ impl Tracked {
         if self.is_lost() && !self.has_returned(now) {
             return true;
         }
+        // A named directory counts its volatile files only if it has no others.
+        if now.naming == Naming::Path && now.is_volatile != self.item.is_volatile {
+            return now.is_volatile || now.amount() == 0;
+        }
         if now.kind == ItemKind::Directory && now.count.is_none() && !is_size_known {
             return false;
         }
@@ -104,7 +119,18 @@ impl Tracked {
         }
         let has_only_empty_files =
             is_size_known && now.kind != ItemKind::Table && now.bytes == 0 && self.item.bytes > 0;
-        has_only_empty_files || now.amount().saturating_mul(LOST_FACTOR) <= self.before.unwrap_or(self.item.amount())
+        let has_little_left = now.amount().saturating_mul(LOST_FACTOR) <= self.before.unwrap_or(self.item.amount());
+        has_only_empty_files || has_little_left || self.is_replaced_by_marker(now)
+    }
+
+    /// Whether a named directory has other files than before, and at most half as much. An empty mount point often has
+    /// a marker, which is more than a tenth of a small directory.
+    fn is_replaced_by_marker(&self, now: &Item) -> bool {
+        let is_named_directory = now.naming == Naming::Path && now.kind == ItemKind::Directory;
+        let has_only_new_files = !now.names.may_be_in(self.item.names);
+        let has_halved = now.bytes.saturating_mul(2) < self.item.bytes
+            || (has_only_new_files && now.amount().saturating_mul(2) <= self.item.amount());
+        is_named_directory && now.amount() <= MAX_MARKER_FILES && has_halved && !self.item.names.may_be_in(now.names)
     }
 
     /// New uploads also arrive while a volume is not mounted, so some data in the same place is not enough.
@@ -122,7 +148,14 @@ impl Tracked {
     pub(super) fn is_expected(&self, backups: u64, is_watched: bool) -> bool {
         let is_volatile = self.item.is_volatile || self.refills >= VOLATILE_REFILLS;
         let is_too_small = self.item.kind == ItemKind::Directory && self.item.amount() < MIN_FILES;
-        self.is_severe() || is_watched || (self.streak >= MIN_STREAK.min(backups) && !is_volatile && !is_too_small)
+        let was_named = self.item.naming == Naming::Path && self.streak >= MIN_NAMED_STREAK;
+        let is_data = was_named || !(is_volatile || is_too_small || self.item.kind == ItemKind::File);
+        self.is_severe() || is_watched || (self.streak >= MIN_STREAK.min(backups) && is_data)
+    }
+
+    /// Whether the item is absent, although the user still names its path.
+    pub(super) fn is_still_named(&self) -> bool {
+        self.absence.as_ref().is_some_and(|absence| absence.is_named)
     }
 
     pub(super) fn is_lost(&self) -> bool {
@@ -144,6 +177,6 @@ impl Tracked {
     pub(super) fn is_long_gone(&self, now: Timestamp) -> bool {
         let has_lasted =
             |absence: &Absence| absence.backups >= WARNING_BACKUPS && now.duration_since(absence.since) >= WARNING_TIME;
-        !self.is_severe() && self.absence.as_ref().is_some_and(has_lasted)
+        !self.is_severe() && !self.is_still_named() && self.absence.as_ref().is_some_and(has_lasted)
     }
 }

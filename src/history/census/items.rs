@@ -28,6 +28,12 @@ pub struct Census {
     /// The same for tables.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) table_cut: Option<Rank>,
+    /// Whether it has items for the paths that the user has named. Only `veritar backup` knows those.
+    #[serde(rename = "named", skip_serializing_if = "Not::not")]
+    pub(crate) has_named_paths: bool,
+    /// The rank from which those items were not recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) named_cut: Option<Rank>,
     /// Whether the counts include unchanged files, whose sizes and content are unknown.
     #[serde(rename = "incremental", skip_serializing_if = "Not::not")]
     pub(crate) is_incremental: bool,
@@ -48,6 +54,10 @@ impl Census {
     /// Whether an item that the census lacks is known not to be in the backup.
     pub(crate) fn proves_absence(&self, name: &str, item: &Item, rank: Rank) -> bool {
         let cut = match item.kind {
+            _ if item.naming != Naming::None && self.has_named_paths => self.named_cut,
+            ItemKind::File => return false,
+            ItemKind::Directory if item.naming != Naming::None => return false,
+            _ if item.naming == Naming::Below => return false,
             ItemKind::Directory | ItemKind::Archive => self.directory_cut,
             ItemKind::Database | ItemKind::Unread => self.database_cut,
             ItemKind::Table => self.table_cut,
@@ -81,7 +91,7 @@ pub(crate) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
     name.rmatch_indices('/').filter_map(|(slash, _)| name.get(..slash)).chain((!name.is_empty()).then_some(""))
 }
 
-/// A directory, inner archive, database or table.
+/// A directory, inner archive, database, table or named file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Item {
@@ -101,6 +111,9 @@ pub struct Item {
     /// Whether only its content shows that a member is a database.
     #[serde(rename = "plain_name", skip_serializing_if = "Not::not")]
     pub(crate) has_plain_name: bool,
+    /// Whether the user has named the item, or a path around it that looks volatile.
+    #[serde(rename = "named", skip_serializing_if = "Naming::is_none")]
+    pub(crate) naming: Naming,
     /// A summary of the names of the files or tables.
     #[serde(skip_serializing_if = "Sketch::is_empty")]
     pub(crate) names: Sketch,
@@ -112,10 +125,36 @@ impl Item {
         self.count.unwrap_or(self.bytes)
     }
 
+    pub(super) fn add_file(&mut self, name_hash: u16, bytes: u64) {
+        *self.count.get_or_insert(0) += 1;
+        self.bytes = self.bytes.saturating_add(bytes);
+        self.names.add(name_hash);
+    }
+
     pub(super) fn add(&mut self, more: &Self) {
         self.count = self.count.zip(more.count).map(|(count, more)| count.saturating_add(more));
         self.bytes = self.bytes.saturating_add(more.bytes);
         self.names.merge(more.names);
+    }
+}
+
+/// The relation of an item to the paths that the user has named.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Naming {
+    /// The item is such a path.
+    Path,
+    /// The item is only recorded because it lies below such a path.
+    Below,
+    /// The item is in every census of the backup.
+    #[default]
+    #[serde(other)]
+    None,
+}
+
+impl Naming {
+    fn is_none(&self) -> bool {
+        *self == Self::None
     }
 }
 
@@ -132,6 +171,8 @@ pub enum ItemKind {
     Archive,
     /// A table with all its partitions.
     Table,
+    /// A single file that the user has named.
+    File,
     /// A member that may be a database or an archive, but was skipped, could not be decrypted, or is unchanged.
     #[serde(other)]
     Unread,
@@ -145,6 +186,7 @@ impl ItemKind {
             Self::Directory => "directory",
             Self::Archive => "archive",
             Self::Table => "table",
+            Self::File => "file",
             Self::Unread => "member",
         }
     }
@@ -154,7 +196,7 @@ impl ItemKind {
         match self {
             Self::Database => "table",
             Self::Table => "row",
-            Self::Directory | Self::Archive | Self::Unread => "file",
+            Self::Directory | Self::Archive | Self::File | Self::Unread => "file",
         }
     }
 }

@@ -11,5 +11,6 @@ mod taker;
 
 pub use database::DatabaseSize;
 pub use items::{Census, Item, ItemKind};
-pub(crate) use items::{Rank, ancestors};
+pub(crate) use items::{Naming, Rank, ancestors};
+pub use place::{is_volatile_path, stable_path};
 pub use taker::CensusTaker;

@@ -1,5 +1,10 @@
 //! Maps a directory of an archive to the items that its files count for.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use veritar_core::{base_name, normalized, parent_path};
+
 use super::names::stable_name;
 use super::roles::{self, Role};
 use super::selection::MAX_NAME_BYTES;
@@ -12,12 +17,16 @@ pub(super) struct Place {
     /// The path without dates and versions.
     name: String,
     levels: Vec<Level>,
+    /// The directories that have no role, because the user has named them.
+    named_paths: Option<Arc<BTreeSet<Vec<u8>>>>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Level {
     path_end: usize,
     name_end: usize,
+    /// The length of the innermost named path.
+    named_end: usize,
     /// Whether the directory is an item of its own.
     pub(super) is_item: bool,
     /// The role of the innermost directory that has one.
@@ -27,6 +36,10 @@ pub(super) struct Level {
 }
 
 impl Place {
+    pub(super) fn with_named_paths(paths: Arc<BTreeSet<Vec<u8>>>) -> Self {
+        Self { named_paths: Some(paths), ..Self::default() }
+    }
+
     pub(super) fn move_to(&mut self, directory: &[u8]) {
         let is_shared = |level: &&Level| {
             directory.get(..level.path_end) == self.path.get(..level.path_end)
@@ -67,7 +80,18 @@ impl Place {
 
         self.name.extend([if self.name.is_empty() { "" } else { "/" }, &name]);
         let is_in_managed = parent.is_in_managed || role == Some(Role::Managed);
-        self.levels.push(Level { path_end, name_end: self.name.len(), is_item, role, is_in_managed, is_date });
+        let (name_end, named_end) = (self.name.len(), parent.named_end);
+        let path = self.path.get(..path_end).unwrap_or_default();
+        self.levels.push(if self.named_paths.as_ref().is_some_and(|named| named.contains(path)) {
+            Level { path_end, name_end, named_end: path_end, is_item: true, is_date, ..Level::default() }
+        } else {
+            Level { path_end, name_end, named_end, is_item, role, is_in_managed, is_date }
+        });
+    }
+
+    /// Returns the innermost named path around this directory. It is empty if there is none.
+    pub(super) fn named_path(&self) -> &[u8] {
+        self.path.get(..self.innermost().named_end).unwrap_or_default()
     }
 
     pub(super) fn innermost(&self) -> Level {
@@ -89,6 +113,22 @@ impl Level {
     pub(super) fn is_volatile(self) -> bool {
         self.role == Some(Role::Volatile)
     }
+}
+
+/// Returns a path without its leading slash, and with `*` for the dates and versions in it.
+pub fn stable_path(path: &[u8]) -> String {
+    let path = normalized(path);
+    let mut place = Place::default();
+    place.move_to(&path);
+    if place.name.len() > MAX_NAME_BYTES { String::from_utf8_lossy(&path).into_owned() } else { place.name }
+}
+
+/// Whether the path of a file suggests a log, a cache, a session or a temporary file.
+pub fn is_volatile_path(path: &[u8]) -> bool {
+    let path = normalized(path);
+    let mut place = Place::default();
+    place.move_to(parent_path(&path));
+    place.innermost().is_volatile() || roles::is_volatile_file(base_name(&path))
 }
 
 /// Joins two paths, either of which may be empty.

@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
 
-use super::{Database, Overall, RegistryBlobs, TextOrBytes};
+use super::{ChainPosition, Database, Overall, RegistryBlobs, SeriesJob, TextOrBytes};
 use crate::backup_time::BackupTime;
 use crate::baseline::Baseline;
 use crate::facts::Facts;
@@ -364,6 +364,15 @@ pub struct ReceiptSummary {
     /// The losses that `veritar backup` has found.
     #[serde(skip)]
     pub baseline: Option<Box<Baseline>>,
+    /// The job that the backup counts for, if several jobs write to the series.
+    #[serde(skip)]
+    pub job: Option<SeriesJob>,
+    /// The place of the backup in its chain, if its job is incremental.
+    #[serde(skip)]
+    pub chain: Option<Box<ChainPosition>>,
+    /// The first files that changed while they were read.
+    #[serde(skip)]
+    pub changed_files: Vec<String>,
 }
 
 impl ReceiptSummary {

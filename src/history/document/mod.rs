@@ -7,12 +7,15 @@
 mod archive;
 mod archive_origin;
 mod blobs;
+mod chain;
+mod jobs;
 mod lineage;
 mod legacy;
 mod receipt;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;
+mod scope;
 mod series;
 
 use std::borrow::Cow;
@@ -30,11 +33,14 @@ pub use archive::{
     ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
+pub use chain::ChainPosition;
+pub use jobs::{Job, Jobs, PathPresence, SeriesJob, Standing};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_sizes::{is_much_smaller, is_representative, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};
+pub use scope::Scope;
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId, last_without_baseline};
 
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.

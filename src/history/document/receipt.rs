@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
-use super::{ArchiveRecord, Overall, ReceiptSummary, Report, Tool, parse_json};
+use super::{ArchiveRecord, ChainPosition, Job, Overall, ReceiptSummary, Report, Scope, Tool, parse_json};
 use crate::baseline::Baseline;
 use crate::facts::ChainLink;
 
@@ -45,6 +45,19 @@ pub struct Receipt {
     /// The entry of the plan that wrote the backup, if several entries of that plan share the series.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan_entry: Option<String>,
+    /// The paths and exclusions of a backup of files or of a command. Receipts of earlier releases have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<Scope>,
+    /// The job within the series, if the backup has a scope.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<Job>,
+    /// The place of the backup in its chain, if the job is incremental.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chain: Option<ChainPosition>,
+    /// The first files that changed while they were read, apart from logs. The archive may have a mixture of their old
+    /// and new content.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changed_files: Vec<String>,
     /// Identifies the secrets that open the archive. It is `null` in receipts of the first release.
     #[serde(default)]
     #[schemars(skip_serializing_if = "Option::is_none")]
@@ -249,6 +262,9 @@ pub struct CommandInfo {
 }
 
 impl Receipt {
+    /// The name of the [fact](Self::facts) which says that retention waits for a full backup.
+    pub const RETENTION_FACT: &str = "retention";
+
     /// Creates the receipt for a run that has just started.
     pub fn new(product: &str, created: Timestamp) -> Self {
         Self { schema: 1, product: product.to_owned(), created, ..Self::default() }
@@ -360,12 +376,13 @@ impl Receipt {
 
     /// Whether a restore of the archive also needs earlier archives.
     pub fn is_incremental(&self) -> bool {
-        self.archive_facts().link == ChainLink::Incremental
+        self.chain.as_ref().is_some_and(|chain| chain.is_incremental)
+            || self.archive_facts().link == ChainLink::Incremental
     }
 
     /// Whether the archive is incremental, or the receipt cannot rule that out.
     pub fn may_be_incremental(&self) -> bool {
-        self.archive_facts().link != ChainLink::Full
+        self.is_incremental() || self.archive_facts().link != ChainLink::Full
     }
 
     /// Whether the archive passed.
@@ -401,7 +418,7 @@ impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
         let shrank_from = receipt.usual_size_if_shrunk();
-        let Receipt { product, family, sequence, created, bytes, baseline, .. } = receipt;
+        let Receipt { product, family, sequence, created, bytes, baseline, chain, changed_files, .. } = receipt;
         Self {
             product,
             series: family,
@@ -414,6 +431,9 @@ impl From<Receipt> for ReceiptSummary {
             ended: false,
             shrank_from,
             baseline: baseline.map(Box::new),
+            job: None,
+            chain: chain.map(Box::new),
+            changed_files,
         }
     }
 }

@@ -28,7 +28,7 @@ pub fn is_representative(stable_bytes: u64, content_bytes: u64) -> bool {
 
 impl Receipt {
     /// Copies the sizes of the last good backups into this receipt. `series` lists the oldest receipt first.
-    pub fn inherit_sizes(&mut self, series: &[Receipt]) {
+    pub fn inherit_sizes(&mut self, series: &[&Receipt]) {
         let mut sizes = Vec::new();
         for earlier in series.iter().filter(|earlier| earlier.has_passed()) {
             // If `earlier` has its own list of sizes, that list replaces the sizes collected so far. It is more

@@ -56,7 +56,11 @@ impl Receipt {
         choices: &ItemChoices,
     ) {
         self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
-        self.warnings.extend(baseline.reported().take(MAX_LOSS_WARNINGS).map(Loss::warning));
+        let is_silenced = |loss: &Loss| {
+            choices.silenced.iter().any(|accepted| accepted.is_exact() && baseline.covers(accepted, loss))
+        };
+        let reported = baseline.reported().filter(|loss| !is_silenced(loss)).take(MAX_LOSS_WARNINGS);
+        self.warnings.extend(reported.map(|loss| loss.warning(&self.family)));
         if let Some(oldest) = baseline.next_to_release() {
             self.add_warning(format!(
                 "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
@@ -86,7 +90,8 @@ impl Receipt {
             );
             let machine = self.machine.clone().unwrap_or_default();
             let lineage = machine.lineage.unwrap_or_default();
-            baseline.set_writer(&format!("{} {} {} {lineage}", self.family, machine.id, machine.host));
+            let job = self.job.as_ref().map_or("", |job| &job.id);
+            baseline.set_writer(&format!("{} {} {} {lineage}{job}", self.family, machine.id, machine.host));
         }
     }
 

@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Lineages, Receipt, Tool};
+use super::{Jobs, Lineages, Receipt, Tool};
+use crate::baseline::Loss;
 
 /// The identity of a series of backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,14 +68,14 @@ pub struct Decision {
     /// for earlier releases. It is ignored if `accepted` is set.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub released_secrets: BTreeSet<String>,
-    /// The last change of host or secret that the user has accepted. It is stored in
+    /// The last change of host, secret or scope that the user has accepted. It is stored in
     /// [`SeriesDecisions::ACCEPTANCES_FILE`].
     #[serde(skip)]
     pub accepted: Option<Acceptance>,
 }
 
-/// The user's consent to a change of host or secret. New archives may then replace the listed older ones, although
-/// those came from another host or need another secret.
+/// The user's consent to a change of host, secret or scope. New archives may then replace the listed older ones,
+/// although those came from another host, need another secret or include more.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Acceptance {
@@ -82,7 +83,7 @@ pub struct Acceptance {
     pub host: Option<String>,
     /// The identifier of the secrets of that archive.
     pub secret: String,
-    /// The archives of other hosts or secrets that existed at that time, each with its creation time. The time
+    /// The archives of other hosts, secrets or scopes that existed at that time, each with its creation time. The time
     /// distinguishes an archive from a later one with the same name.
     pub archives: BTreeMap<String, Timestamp>,
 }
@@ -91,6 +92,12 @@ impl Acceptance {
     /// Whether the archive of `receipt` may be replaced.
     pub fn covers(&self, receipt: &Receipt) -> bool {
         self.archives.get(&receipt.archive) == Some(&receipt.created)
+    }
+
+    /// Whether a loss that began with a narrower scope is accepted too. A database or a named path may have been lost
+    /// by coincidence, and needs an acceptance of its own.
+    pub fn covers_omission(&self, loss: &Loss) -> bool {
+        !loss.is_always_protected() && self.archives.get(&loss.last.archive) == Some(&loss.last.time)
     }
 }
 
@@ -145,15 +152,18 @@ impl SeriesDecisions {
         name
     }
 
-    /// Records that the newest archive of the series `name` replaces those of other machines, hosts and secrets.
+    /// Records that the newest archive of the series `name` replaces those of other machines, hosts and secrets, and
+    /// those of a wider scope that does not recur.
     pub fn accept(&mut self, name: &str, receipts: &[Receipt]) {
         let name = self.current_name(name).to_owned();
         let receipts: Vec<&Receipt> =
             receipts.iter().filter(|receipt| self.current_name(&receipt.family) == name).collect();
         let Some(newest) = receipts.iter().max_by_key(|receipt| self.writing_order(receipt)) else { return };
 
+        let jobs = Jobs::of(receipts.iter().copied());
         let differs = |receipt: &&&Receipt| {
-            receipt.host() != newest.host() || receipt.is_from_other_machine(newest) || !newest.secret_opens(receipt)
+            let has_other_writer = receipt.host() != newest.host() || receipt.is_from_other_machine(newest);
+            has_other_writer || !newest.secret_opens(receipt) || jobs.is_wider_than_heir(receipt)
         };
         let replaced = receipts.iter().filter(differs);
         let acceptance = Acceptance {

@@ -2,6 +2,7 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
+mod increments;
 mod listing;
 mod packaging;
 mod signs;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::census::Census;
 use crate::database::Database;
 
+pub use increments::{InnerSnapshotArchive, InnerSnapshotArchives, SnapshotArchive};
 pub use listing::{Listing, ListingReader};
 pub use packaging::{Packaging, PackagingLayer};
 pub(crate) use signs::{LossSign, is_about_emptiness};
@@ -31,6 +33,12 @@ pub struct Facts {
     /// The files that the directories had, if the archive was written by `tar --listed-incremental`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listing: Option<Box<Listing>>,
+    /// Present if tar has written the archive with a snapshot file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot_archive: Option<SnapshotArchive>,
+    /// The most recent members that tar has written with a snapshot file.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inner_snapshot_archives: Vec<InnerSnapshotArchive>,
     /// The totals for its main directories, databases and tables. A receipt has them in its `baseline` instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub census: Option<Box<Census>>,

@@ -216,6 +216,11 @@ impl<'s> Verifier<'s> {
         self.inventory.count(entry);
     }
 
+    /// Gives the census an item for each of these paths.
+    pub(crate) fn set_named_paths(&mut self, paths: &[Vec<u8>]) {
+        self.facts.census.set_named_paths(paths);
+    }
+
     /// Keeps the digests of all members.
     pub(crate) fn list_members(&mut self) {
         self.members = Some(Vec::new());

@@ -7,7 +7,10 @@ use clap::builder::Resettable;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, Parser};
 
-use super::{Config, KEYS, LIMIT_ENV, SEVERITY_ENV, ValueKind, comma_separated_values, directories, variable};
+use super::{
+    ACCEPT_LOSS, Config, KEYS, LIMIT_ENV, SEVERITY_ENV, SHARED_ACCEPTANCE, ValueKind, comma_separated_values,
+    directories, variable,
+};
 use crate::cli::args::help::with_command_groups;
 use crate::cli::terminal::exit::CliError;
 
@@ -91,6 +94,9 @@ impl Config {
         for option in definition.get_arguments() {
             settings.extend(self.arguments_for(option, matches).unwrap_or_default());
         }
+        if self.shares_acceptance(definition, matches) {
+            settings.push(format!("--{SHARED_ACCEPTANCE}").into());
+        }
         if settings.is_empty() {
             return Ok(None);
         }
@@ -98,6 +104,16 @@ impl Config {
         arguments.splice(position..position, settings);
         let complete = TypedArgs::parse(arguments).map_err(|error| CliError::Usage(error.render().to_string()))?;
         Ok(Some(complete.args))
+    }
+
+    /// Whether a backup gets its accepted losses from a configuration file or from the environment.
+    fn shares_acceptance(&self, definition: &Command, typed: &ArgMatches) -> bool {
+        let option = |name| definition.get_arguments().find(|option| option.get_long() == Some(name));
+        let Some((_, accept_loss)) = option(SHARED_ACCEPTANCE).zip(option(ACCEPT_LOSS)) else { return false };
+        match typed.value_source(accept_loss.get_id().as_str()) {
+            Some(source) => source == ValueSource::EnvVariable,
+            None => self.values(ACCEPT_LOSS).is_some(),
+        }
     }
 
     /// Returns the arguments that apply the settings for `option`, or `None` if the command line overrides them.

@@ -85,7 +85,7 @@ impl ValueKind {
 
 /// All keys, in alphabetical order.
 const KEYS: &[Key] = &[
-    Key { name: "accept-loss", kind: ValueKind::Items, default: &[] },
+    Key { name: ACCEPT_LOSS, kind: ValueKind::Items, default: &[] },
     Key { name: "allow-unknown", kind: ValueKind::Flag, default: &["false"] },
     Key { name: "archive-hash", kind: ValueKind::Digests, default: &[] },
     Key { name: "fail-on", kind: ValueKind::Word(["error", "warning"]), default: &["error"] },
@@ -100,6 +100,11 @@ const KEYS: &[Key] = &[
     Key { name: "unlock-key-file", kind: ValueKind::Files, default: &[] },
     Key { name: "watch-item", kind: ValueKind::Items, default: &[] },
 ];
+
+/// The key that accepts a loss.
+pub(crate) const ACCEPT_LOSS: &str = "accept-loss";
+/// The hidden flag of `veritar backup` which says that the user has not given [`ACCEPT_LOSS`] to this job alone.
+pub(crate) const SHARED_ACCEPTANCE: &str = "shared-acceptance";
 
 /// The variable that sets severities, as a comma-separated list of `CODE=SEVERITY`.
 const SEVERITY_ENV: &str = "VERITAR_SEVERITY";

@@ -19,7 +19,7 @@ use super::args::ProductCommand;
 use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
 use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
-use crate::cli::args::config::{Config, TypedArgs};
+use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_ACCEPTANCE, TypedArgs};
 use crate::cli::args::{Global, ReportFormat, files};
 use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -278,6 +278,10 @@ fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError
             };
             let mut keys = common.clone();
             keys.extend(own_keys.clone());
+            let has_values = |value: &Value| value.as_array().is_none_or(|values| !values.is_empty());
+            if common.get(ACCEPT_LOSS).is_some_and(has_values) && !own_keys.contains_key(ACCEPT_LOSS) {
+                keys.insert(SHARED_ACCEPTANCE.to_owned(), Value::Boolean(true));
+            }
             let command =
                 parse_keys(args, table, &keys, config).map_err(|error| add_location(&args.plan, table, error))?;
             commands.push(PlanEntry { table, keys: own_keys, command });

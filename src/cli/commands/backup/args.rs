@@ -19,6 +19,7 @@ use super::notify::NotifyArgs;
 use super::swarm::SwarmArgs;
 use super::ucp::UcpArgs;
 use super::ucp_api::UcpApiArgs;
+use crate::cli::args::config::SHARED_ACCEPTANCE;
 use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
 use crate::cli::args::{CheckArgs, ItemArgs, ReportFormat, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
@@ -211,6 +212,9 @@ pub(super) struct CommonArgs {
     pub(super) checks: CheckArgs,
     #[command(flatten)]
     pub(super) items: ItemArgs,
+    /// The values of --accept-loss are shared with other jobs (set internally)
+    #[arg(long = SHARED_ACCEPTANCE, hide = true)]
+    pub(super) shared_acceptance: bool,
     #[command(flatten)]
     pub(super) keys: SecretArgs,
     #[command(flatten)]

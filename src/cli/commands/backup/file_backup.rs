@@ -53,6 +53,7 @@ impl ExcludeArgs {
         for typed in &self.exclude {
             let is_absolute = typed.as_encoded_bytes().starts_with(b"/");
             if is_absolute { &mut selection.absolute } else { &mut selection.relative }.push(compile(typed)?);
+            selection.typed.push(typed.as_encoded_bytes().to_vec());
         }
         Ok(selection)
     }

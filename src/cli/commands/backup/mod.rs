@@ -330,6 +330,11 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
         verify.read.limits.layer_bytes = 0;
     }
 
+    let mut items = common.items.choices();
+    if common.shared_acceptance {
+        items.silenced = std::mem::take(&mut items.accepted);
+    }
+
     Ok(BackupOptions {
         target: common.to.clone(),
         required_mount: common.require_mount.clone(),
@@ -337,7 +342,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
         name: common.name.clone(),
         series: common.series().map(str::to_owned),
         plan_entry: None,
-        items: common.items.choices(),
+        items,
         can_decrypt: secrets.has_passphrase || !secrets.known.secret_keys.is_empty(),
         encoding,
         verify,

@@ -1,5 +1,6 @@
 //! Audits of series that belong to no cluster, through the program.
 
+mod acceptances;
 mod chains;
 mod histories;
 mod jobs;

@@ -2,8 +2,13 @@
 //!
 //! [`world`] knows the truth about each archive: who wrote it, which passphrase opens it, and whether it has rotted.
 //! [`site`] passes only the receipts to veritar. [`oracle`] then compares each deletion with the truth.
+//!
+//! Those histories are about hosts, secrets and damage. [`scopes`] and [`increments`] follow single files instead.
 
+mod directory;
+mod increments;
 mod oracle;
+mod scopes;
 mod site;
 mod world;
 

@@ -7,8 +7,8 @@ use std::path::Path;
 use jiff::Timestamp;
 use serde_json::json;
 use veritar_backup::{
-    ArchiveCondition, EarlierArchives, History, Inventory, Opening, Retention, StoredArchive, compare_secrets,
-    join_series, plan_deletions,
+    ArchiveCondition, EarlierArchives, History, Inventory, JobSelection, Opening, Retention, StoredArchive,
+    compare_secrets, join_series, plan_deletions,
 };
 use veritar_core::{TableSize, TableSizes};
 use veritar_history::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
@@ -150,7 +150,7 @@ impl Site {
         self.warnings.extend(receipt.warnings.drain(..).chain(comparison.changed_since));
 
         if self.blindness != Blindness::Census {
-            let baseline = series.baseline(|archive| self.baselines.get(archive).cloned());
+            let baseline = series.baseline(&receipt, |archive| self.baselines.get(archive).cloned());
             receipt.compare(baseline, Some(&census(&host)), true, &ItemChoices::default());
             self.baselines.extend(receipt.baseline.clone().map(|baseline| (receipt.archive.clone(), baseline)));
             self.warnings.append(&mut receipt.warnings);
@@ -258,7 +258,7 @@ impl Site {
     /// Answers the planner's questions, carries out its plan, and shows each deletion to the oracle.
     fn delete(&mut self, mut inventory: Inventory, series: &SeriesId) -> Result<(), String> {
         let names: Vec<String> = loop {
-            let plan = plan_deletions(&inventory, series, &self.policy);
+            let plan = plan_deletions(&inventory, series, &self.policy, JobSelection::All);
             let Some(unchecked) = plan.to_check.first() else {
                 let receipts = plan.deletions.iter().map(|deletion| deletion.receipt).chain(plan.obsolete_receipts);
                 break receipts.map(|receipt| receipt.archive.clone()).collect();

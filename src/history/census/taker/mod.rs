@@ -1,5 +1,7 @@
 //! Adds up the members of an archive while they are read, in bounded memory.
 
+mod named;
+
 use std::collections::{BTreeMap, HashMap};
 
 use veritar_core::{TableSizes, normalized};
@@ -11,6 +13,7 @@ use super::place::{Place, joined};
 use super::roles::{Role, is_volatile_database, is_volatile_file};
 use super::selection::{MAX_NAME_BYTES, Selection};
 use super::sketch::short_hash;
+use named::NamedPaths;
 
 const MAX_DIRECTORIES: usize = 256;
 
@@ -40,12 +43,25 @@ pub struct CensusTaker {
     small_files: Vec<String>,
     volatile_bytes: u64,
     is_incremental: bool,
+    named: Option<Box<NamedPaths>>,
 }
 
 impl CensusTaker {
+    fn at(place: Place) -> Self {
+        Self { place, ..Self::default() }
+    }
+
+    /// Gives the census an item for each of these paths in the archive. Call this before any member is added.
+    pub fn set_named_paths(&mut self, paths: &[Vec<u8>]) {
+        self.named = (!paths.is_empty()).then(|| Box::new(NamedPaths::new(paths)));
+    }
+
     /// Adds a regular file or a hard link.
     pub fn add_file(&mut self, path: &[u8], bytes: u64) {
         let path = normalized(path);
+        if let Some(named) = &mut self.named {
+            named.add_file(&path, bytes);
+        }
         let (directory, name) = split_path(&path);
         let files = match self.pending.get_mut(directory) {
             Some(files) => files,
@@ -53,9 +69,7 @@ impl CensusTaker {
         };
         let is_volatile = files.is_volatile || is_volatile_file(name);
         if is_volatile == files.is_volatile {
-            *files.count.get_or_insert(0) += 1;
-            files.bytes = files.bytes.saturating_add(bytes);
-            files.names.add(short_hash(name));
+            files.add_file(short_hash(name), bytes);
         }
         if is_volatile {
             self.volatile_bytes = self.volatile_bytes.saturating_add(bytes);
@@ -83,6 +97,9 @@ impl CensusTaker {
     /// Says that the content of a file is unknown.
     pub fn add_unread(&mut self, path: &[u8]) {
         let path = normalized(path);
+        if let Some(shadowed) = self.named.as_mut().and_then(|named| named.shadowed_for(&path)) {
+            shadowed.add_unread(&path);
+        }
         let (directory, name) = split_path(&path);
         let name = String::from_utf8_lossy(name);
         if may_hold_items(&name) {
@@ -104,6 +121,9 @@ impl CensusTaker {
     /// Adds the census of a member that is a database or an archive. `volatile_bytes` of its `bytes` are volatile.
     pub fn add_content(&mut self, path: &[u8], modified: i64, inner: &Census, [volatile_bytes, bytes]: [u64; 2]) {
         let path = normalized(path);
+        if let Some(shadowed) = self.named.as_mut().and_then(|named| named.shadowed_for(&path)) {
+            shadowed.add_content(&path, modified, inner, [volatile_bytes, bytes]);
+        }
         let (directory, name) = split_path(&path);
         let name = String::from_utf8_lossy(name);
         self.place.move_to(directory);
@@ -158,7 +178,7 @@ impl CensusTaker {
                 ItemKind::Directory if name.is_empty() => {
                     self.directories.add(&path, Item { kind: ItemKind::Archive, ..item })
                 }
-                ItemKind::Directory | ItemKind::Archive => self.directories.add(&path, item),
+                ItemKind::Directory | ItemKind::Archive | ItemKind::File => self.directories.add(&path, item),
                 ItemKind::Database | ItemKind::Unread => self.databases.add(&path, item),
                 ItemKind::Table => self.tables.add(&path, item),
             };
@@ -203,12 +223,15 @@ impl CensusTaker {
                 .chain(self.databases.into_items())
                 .collect(),
             is_incremental: self.is_incremental,
-            is_confidential: false,
+            ..Census::default()
         };
         if self.small_files.len() < MANY_FILES {
             for name in &self.small_files {
                 census.items.entry(name.clone()).and_modify(|item| item.is_minor = false);
             }
+        }
+        if let Some(named) = self.named {
+            named.add_to(&mut census);
         }
         (census, self.volatile_bytes)
     }

@@ -1,0 +1,91 @@
+//! Finds the [job](Jobs) of a new backup within its series, and the earlier backups that it is compared with.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
+use jiff::Timestamp;
+use veritar_core::{escaped_path, escaped_short};
+use veritar_history::Baseline;
+use veritar_history::document::{Jobs, PathPresence, Receipt, Standing};
+
+use crate::series::JoinedSeries;
+
+/// Records the job in `receipt`, and warns if a new job leaves out something that the previous one included.
+pub fn join_job(receipt: &mut Receipt, series: &JoinedSeries, disk: &dyn Fn(&[u8]) -> PathPresence, directory: &Path) {
+    let jobs = Jobs::of(series.receipts.iter());
+    receipt.job = receipt.scope.as_ref().map(|scope| jobs.next(scope, receipt.created, disk));
+
+    let is_first_run = !jobs.last_backups().iter().any(|last| last.is_of_job(receipt));
+    let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));
+    match wider.filter(|_| is_first_run) {
+        Some(wider) => receipt.add_warning(format!(
+            "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
+             `veritar series {} --accept {}`; if these are two jobs, nothing needs to be done",
+            receipt.describe_omissions(wider),
+            escaped_short(wider.archive.as_bytes()),
+            escaped_path(directory),
+            escaped_short(series.id.name.as_bytes())
+        )),
+        None => receipt.inherit_sizes(&series.peers(receipt)),
+    }
+}
+
+/// Looks up a path on this machine. If its age is unknown, it is taken for old.
+pub(crate) fn presence_on_disk(path: &[u8]) -> PathPresence {
+    match Path::new(OsStr::from_bytes(path)).symlink_metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => PathPresence::Gone,
+        Err(_) => PathPresence::Since(Timestamp::MIN),
+        Ok(metadata) => {
+            let created = metadata.created().or_else(|_| metadata.modified()).ok();
+            PathPresence::Since(created.and_then(|time| time.try_into().ok()).unwrap_or(Timestamp::MIN))
+        }
+    }
+}
+
+impl JoinedSeries {
+    /// Returns the good backups of the job of `next`, oldest first. For the first backup of a job, they are those of
+    /// the job that it follows. Backups without a scope belong to every job.
+    pub fn peers(&self, next: &Receipt) -> Vec<&Receipt> {
+        let passed = || self.receipts.iter().filter(|earlier| earlier.has_passed());
+        let has_run = passed().any(|earlier| earlier.is_of_job(next));
+        let is_peer = |earlier: &&Receipt| {
+            let lacks_scope = earlier.job.is_none() || next.job.is_none();
+            lacks_scope || if has_run { earlier.is_of_job(next) } else { next.follows(earlier) }
+        };
+        passed().filter(is_peer).collect()
+    }
+
+    /// Returns the baseline that `next` is compared with. `load` reads the complete baseline of an archive.
+    ///
+    /// It has seen the [peers](Self::peers), and the other backups that `next` may come to replace. It expects nothing
+    /// that the job has left out on purpose.
+    pub fn baseline(&self, next: &Receipt, load: impl FnMut(&str) -> Option<Baseline>) -> Baseline {
+        let jobs = Jobs::of(self.receipts.iter());
+        let peers: BTreeSet<&String> = self.peers(next).into_iter().map(|peer| &peer.archive).collect();
+        let is_compared = |earlier: &&Receipt| match jobs.standing(earlier, next) {
+            _ if peers.contains(&earlier.archive) => true,
+            Standing::Same => true,
+            Standing::Separate => false,
+            Standing::Awaited => !next.has_same_writer(earlier),
+            Standing::Superseded => !next.has_same_writer(earlier) || next.covers(earlier),
+        };
+        let passed = || self.receipts.iter().rev().filter(|receipt| receipt.has_passed());
+        let stored: Vec<(&str, &Baseline)> = passed()
+            .filter(is_compared)
+            .filter_map(|receipt| Some((receipt.archive.as_str(), receipt.baseline.as_ref()?)))
+            .collect();
+        let mut baseline = Baseline::of_series(&stored, passed().filter_map(|receipt| receipt.baseline.as_ref()), load);
+
+        if let Some(narrowed_at) = next.narrowed_at() {
+            let is_separate = |last: &&Receipt| next.follows(last) && jobs.standing(last, next) == Standing::Separate;
+            let has_wider_job = jobs.last_backups().iter().any(is_separate);
+            baseline.forget_absent_since(narrowed_at, |loss| {
+                has_wider_job || self.acceptance.as_ref().is_some_and(|accepted| accepted.covers_omission(loss))
+            });
+        }
+        baseline
+    }
+}

@@ -1,0 +1,199 @@
+//! Decides whether a backup is full or incremental, and which archive it builds on.
+//!
+//! A job is incremental if its command says so, or if tar has left its signs in the archive or in an inner one. An
+//! archive of such a job is only full with evidence. Its directory listings are not enough, because tar leaves out an
+//! unchanged file that it was given by name without listing it. The best evidence is tar's *snapshot file*: tar makes a
+//! full backup if that file is missing, and otherwise builds on the run that wrote it.
+
+mod command_line;
+
+pub(crate) use command_line::CommandLine;
+pub use command_line::IncrementalMode;
+
+use veritar_core::code;
+use veritar_history::document::{ChainPosition, Receipt};
+use veritar_history::{ChainLink, Facts, InnerSnapshotArchive, SnapshotArchive};
+
+/// The digests of a snapshot file that tar has written.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SnapshotChange {
+    /// The digest before the run. It is `None` if the file was missing or empty, so that tar made a full backup.
+    pub before: Option<String>,
+    /// The digest after the run.
+    pub after: String,
+}
+
+/// What one run shows about the level of its archive.
+#[derive(Debug, Clone, Copy)]
+pub struct LevelEvidence<'a> {
+    /// What the command says.
+    pub mode: Option<&'a IncrementalMode>,
+    /// The snapshot file before and after the run, if tar has written it on this machine.
+    pub snapshot: Option<&'a SnapshotChange>,
+    /// The facts about the archive.
+    pub facts: &'a Facts,
+    /// Whether the command has written the archive itself, and it has directories. With a snapshot file, tar would have
+    /// listed their files.
+    pub has_own_directories: bool,
+    /// Whether a run has begun after the previous backup, and has left no archive.
+    pub follows_failed_run: bool,
+}
+
+/// The earlier backups that a new one can build on.
+#[derive(Clone, Copy)]
+pub struct EarlierBackups<'a> {
+    /// The good backups of its job, oldest first.
+    pub of_job: &'a [&'a Receipt],
+    /// All backups of its series.
+    pub of_series: &'a [Receipt],
+    /// Reads the complete receipt of an archive.
+    pub load: &'a dyn Fn(&str) -> Option<Receipt>,
+}
+
+/// The level of a backup of an incremental job.
+#[derive(Debug)]
+pub struct Level {
+    /// The entry for the receipt.
+    pub position: ChainPosition,
+    /// Whether the archive may lack files that it does not list. Its census then proves no loss.
+    pub may_omit_unlisted_files: bool,
+}
+
+/// Whether the run after `previous` may change tar's snapshot file.
+pub(crate) fn may_be_incremental(mode: Option<&IncrementalMode>, previous: &Receipt) -> bool {
+    mode.is_some() || previous.chain.is_some() || previous.archive_facts().listing.is_some()
+}
+
+/// Returns the level of a backup, or `None` if its job is not incremental.
+pub fn find_level(evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> Option<Level> {
+    let previous = earlier.of_job.last().copied();
+    let inner = inner_archives(evidence, previous);
+    let tars: Vec<SnapshotArchive> =
+        evidence.facts.snapshot_archive.into_iter().chain(inner.iter().map(|archive| archive.content)).collect();
+    if evidence.mode.is_none() && tars.is_empty() {
+        return None;
+    }
+
+    let predecessor = Predecessor::find(evidence, earlier);
+    let unlisted_files = tars.iter().map(|tar| tar.unlisted_files).fold(0, u64::saturating_add);
+    let has_new_snapshot = evidence.mode == Some(&IncrementalMode::LevelZero)
+        || evidence.snapshot.is_some_and(|snapshot| snapshot.before.is_none());
+    let has_unchanged_file = || {
+        let oldest = tars.iter().map(|tar| tar.oldest_file).max().flatten();
+        previous.is_none_or(|previous| oldest.is_some_and(|oldest| oldest < previous.created.as_second()))
+    };
+    let has_all_unlisted_files = match evidence.mode {
+        Some(IncrementalMode::Newer) => false,
+        _ if has_new_snapshot => true,
+        _ if tars.is_empty() => evidence.has_own_directories,
+        _ if unlisted_files == 0 && predecessor.unlisted_files == 0 => true,
+        _ if evidence.snapshot.is_some() => false,
+        // An increment can also have as many files, if they are new. But it has none that is unchanged.
+        _ => unlisted_files >= predecessor.unlisted_files && has_unchanged_file(),
+    };
+    let inner_increment = inner.iter().find(|archive| archive.lacks_full_backup).map(|archive| archive.modified);
+    let lists_unchanged_files = evidence.facts.link != ChainLink::Full || inner_increment.is_some();
+
+    let snapshot = evidence.snapshot.map(|snapshot| snapshot.after.clone());
+    // With a new snapshot file, the files that tar lists as unchanged have been excluded.
+    let position = if has_all_unlisted_files && (has_new_snapshot || !lists_unchanged_files) {
+        ChainPosition { snapshot, unlisted_files, ..ChainPosition::default() }
+    } else {
+        ChainPosition {
+            is_incremental: true,
+            builds_on: predecessor.archives,
+            is_confirmed: predecessor.is_confirmed,
+            gap_after: predecessor.gap_after,
+            snapshot,
+            unlisted_files: unlisted_files.max(predecessor.unlisted_files),
+            inner_increment: inner_increment.or(inner.first().map(|archive| archive.modified)),
+        }
+    };
+    Some(Level { position, may_omit_unlisted_files: !has_all_unlisted_files })
+}
+
+/// Returns the inner archives that the job has written for this backup. An old increment that merely lies among the
+/// files does not make a job incremental, but one that the job has failed to replace does.
+fn inner_archives(evidence: &LevelEvidence<'_>, previous: Option<&Receipt>) -> Vec<InnerSnapshotArchive> {
+    if evidence.facts.snapshot_archive.is_some() {
+        return Vec::new();
+    }
+    let known = previous.map(|previous| previous.archive_facts().inner_snapshot_archives.clone()).unwrap_or_default();
+    let is_of_job = |archive: &&InnerSnapshotArchive| match previous {
+        None => evidence.mode.is_some(),
+        // An earlier release did not list the inner archives.
+        Some(previous) if previous.job.is_none() => archive.modified > previous.created.as_second(),
+        Some(previous) => {
+            let last_increment = previous.chain.as_ref().and_then(|chain| chain.inner_increment);
+            !known.contains(archive) || last_increment == Some(archive.modified)
+        }
+    };
+    evidence.facts.inner_snapshot_archives.iter().filter(is_of_job).copied().collect()
+}
+
+/// What a backup builds on, if it is incremental.
+#[derive(Default)]
+struct Predecessor {
+    archives: Vec<String>,
+    is_confirmed: bool,
+    gap_after: Option<String>,
+    /// See [`ChainPosition::unlisted_files`].
+    unlisted_files: u64,
+}
+
+impl Predecessor {
+    fn find(evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> Self {
+        let used_snapshot = evidence.snapshot.and_then(|snapshot| snapshot.before.as_ref());
+        let left_snapshot = |receipt: &Receipt| receipt.chain.as_ref().and_then(|chain| chain.snapshot.clone());
+        let wrote_it = |receipt: &&Receipt| used_snapshot.is_some() && left_snapshot(receipt).as_ref() == used_snapshot;
+        if let Some(writer) = earlier.of_series.iter().rfind(wrote_it) {
+            return Self { is_confirmed: true, ..Self::of(writer) };
+        }
+
+        let Some(previous) = earlier.of_job.last() else { return Self::default() };
+        let mut predecessor =
+            if previous.job.is_none() { Self::of_earlier_release(earlier) } else { Self::of(previous) };
+        let has_foreign_snapshot = used_snapshot.is_some() && left_snapshot(previous).is_some();
+        if has_foreign_snapshot || evidence.follows_failed_run {
+            predecessor.gap_after.get_or_insert_with(|| previous.archive.clone());
+        }
+        predecessor
+    }
+
+    fn of(receipt: &Receipt) -> Self {
+        let chain = receipt.chain.clone().unwrap_or_default();
+        Self {
+            archives: vec![receipt.archive.clone()],
+            is_confirmed: false,
+            gap_after: chain.gap_after,
+            unlisted_files: chain.unlisted_files,
+        }
+    }
+
+    /// An earlier release took each archive without unchanged files for full. The chain really begins with the last of
+    /// those that has all files that tar was given by name, and was made without `--newer`.
+    fn of_earlier_release(earlier: &EarlierBackups<'_>) -> Self {
+        let unlisted_if_full = |receipt: &&Receipt| {
+            let receipt = (earlier.load)(&receipt.archive).filter(|receipt| !receipt.may_be_incremental())?;
+            let mut modes = receipt.ran.iter().map(|ran| CommandLine::of_script(&ran.command).incremental_mode());
+            if modes.any(|mode| mode == Some(IncrementalMode::Newer)) {
+                return None;
+            }
+            let report = receipt.archive_report()?;
+            let members = report.inventory.unwrap_or_default();
+            let listed = report.facts().listing.as_ref().map(|listing| listing.archived);
+            let has_access_times = report.findings.iter().any(|finding| finding.code == code::TAR_ACCESS_TIMES.id);
+            let others = members.files.saturating_add(members.links).saturating_add(members.others);
+            let found = SnapshotArchive::of(others, members.directories, listed, has_access_times);
+            Some(found.map_or(0, |archive| archive.unlisted_files))
+        };
+        let counts: Vec<Option<u64>> = earlier.of_job.iter().map(unlisted_if_full).collect();
+        let most = counts.iter().copied().max().flatten();
+        let full = counts.iter().rposition(|count| count.is_some() && *count == most).unwrap_or(0);
+        Self {
+            archives: earlier.of_job.iter().skip(full).map(|receipt| receipt.archive.clone()).collect(),
+            unlisted_files: most.unwrap_or(0),
+            ..Self::default()
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Collects what the status says about the [jobs](Jobs) of a series. The newest backup alone would hide the others.
+//!
+//! The doc comments of the serialized types are the descriptions in the published JSON Schema.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use veritar_core::{escaped_message, escaped_short};
+use veritar_history::Loss;
+use veritar_history::document::{ChainPosition, Jobs, Receipt, SeriesDecisions};
+
+/// The state of the jobs of a series.
+#[derive(Debug, Clone, Default, Serialize, JsonSchema)]
+pub(super) struct JobStatus {
+    /// The last archive of each job that recurs beside the newest one, with other paths or exclusions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_jobs: Vec<String>,
+    /// The archives that retention keeps until `veritar series --accept`, because the newer ones leave something out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) wider_archives: Vec<WiderArchive>,
+    /// The first files that changed while the last backup of a job read them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) changed_files: Vec<String>,
+    /// Present if a run is missing from the chain of the last incremental backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) chain_gap: Option<String>,
+    /// Present while expired archives are kept for lack of a newer full backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retention: Option<String>,
+    /// The losses of the other jobs.
+    #[serde(skip)]
+    pub(super) other_losses: Vec<Loss>,
+}
+
+/// The last archive with a wider scope.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(super) struct WiderArchive {
+    pub(super) archive: String,
+    /// What the newer archives leave out.
+    pub(super) omissions: String,
+}
+
+impl JobStatus {
+    /// Examines the receipts of the good backups of a series, oldest first.
+    pub(super) fn of(good: &[&Receipt], decisions: &SeriesDecisions) -> Self {
+        let mut status = Self::default();
+        let Some(newest) = good.last().copied() else { return status };
+        status.add_last_backup(newest);
+
+        let jobs = Jobs::of(good.iter().copied());
+        for last in jobs.last_backups().iter().filter(|last| !last.is_of_job(newest) && newest.job.is_some()) {
+            let archive = escaped_short(last.archive.as_bytes());
+            let Some(heir) = jobs.heir(last) else { continue };
+            if heir.is_of_job(last) {
+                status.other_jobs.push(archive);
+                status.add_last_backup(last);
+                status.other_losses.extend(last.baseline.iter().flat_map(|baseline| baseline.reported()).cloned());
+            } else if !heir.covers(last) && decisions.acceptance_of(last).is_none() {
+                status.wider_archives.push(WiderArchive { archive, omissions: heir.describe_omissions(last) });
+            }
+        }
+        status
+    }
+
+    fn add_last_backup(&mut self, receipt: &Receipt) {
+        self.changed_files.extend(receipt.changed_files.iter().map(|file| escaped_message(file)));
+        self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));
+        let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));
+        self.retention = self.retention.take().or(retention);
+    }
+}

@@ -1,0 +1,111 @@
+//! Defines the user's decisions about items: the values of `--accept-loss` and `--watch-item`.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use jiff::tz::Offset;
+
+/// The form of the time in an acceptance. It needs no quotes in a shell.
+const TIME_FORMAT: &str = "%Y-%m-%dT%H%M%SZ";
+
+/// The user's decisions about items. A name also stands for all items below it.
+#[derive(Debug, Clone, Default)]
+pub struct ItemChoices {
+    /// The losses that are intended.
+    pub accepted: Vec<AcceptedLoss>,
+    /// The acceptances that a backup shares with other jobs. They only silence its warnings.
+    pub silenced: Vec<AcceptedLoss>,
+    /// The items that are not volatile, whatever their names and their history suggest.
+    pub watched: Vec<String>,
+}
+
+impl ItemChoices {
+    /// Returns the decisions about one series. `is_its_name` recognises the names of that series.
+    #[must_use]
+    pub fn for_series(&self, is_its_name: impl Fn(&str) -> bool) -> Self {
+        let applies =
+            |accepted: &&AcceptedLoss| accepted.occasion.as_ref().is_none_or(|only| is_its_name(&only.series));
+        Self {
+            accepted: self.accepted.iter().filter(applies).cloned().collect(),
+            silenced: self.silenced.iter().filter(applies).cloned().collect(),
+            watched: self.watched.clone(),
+        }
+    }
+
+    /// Returns the decisions without the acceptances that name only an item. Returns `None` if there are none of those.
+    pub fn only_exact(&self) -> Option<Self> {
+        let mut exact = self.clone();
+        exact.accepted.retain(AcceptedLoss::is_exact);
+        (exact.accepted.len() < self.accepted.len()).then_some(exact)
+    }
+}
+
+/// A value of `--accept-loss`: `ITEM@TIME@SERIES`, or only `ITEM` for every loss of that item.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AcceptedLoss {
+    /// The path of the item.
+    pub item: String,
+    occasion: Option<Occasion>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Occasion {
+    /// The time of the first backup without the item.
+    since: Timestamp,
+    series: String,
+}
+
+impl AcceptedLoss {
+    pub(super) fn exact(item: &str, since: Timestamp, series: &str) -> Self {
+        Self { item: item.to_owned(), occasion: Some(Occasion { since, series: series.to_owned() }) }
+    }
+
+    /// Parses the value of the option. The name of an item has `*` in place of each date, so it cannot look exact.
+    pub fn parse(text: &str) -> Self {
+        let split_at = |(position, _): (usize, &str)| {
+            let (time, series) = text.get(position + 1..)?.split_once('@')?;
+            let time = jiff::civil::DateTime::strptime(TIME_FORMAT, time).ok()?;
+            Some(Self::exact(text.get(..position)?, Offset::UTC.to_timestamp(time).ok()?, series))
+        };
+        text.match_indices('@').find_map(split_at).unwrap_or_else(|| Self { item: text.to_owned(), occasion: None })
+    }
+
+    /// Whether it names one loss in one series.
+    pub fn is_exact(&self) -> bool {
+        self.occasion.is_some()
+    }
+
+    /// Whether it covers a loss between the backups at `last_seen` and `since`.
+    ///
+    /// If archives around a loss are deleted, the loss seems to have begun at another time. But the item was still last
+    /// seen before the accepted time, which is not so after it has returned and was lost again.
+    pub(super) fn covers_period(&self, last_seen: Timestamp, since: Timestamp) -> bool {
+        self.occasion.as_ref().is_none_or(|occasion| {
+            let accepted = occasion.since.as_second();
+            last_seen.as_second() < accepted || since.as_second() == accepted
+        })
+    }
+}
+
+impl fmt::Display for AcceptedLoss {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.occasion {
+            Some(Occasion { since, series }) => write!(out, "{}@{}@{series}", self.item, since.strftime(TIME_FORMAT)),
+            None => out.write_str(&self.item),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_may_contain_the_separator() {
+        let since = Timestamp::from_second(1_800_000_000).unwrap();
+        let exact = AcceptedLoss::parse("mail/ann@example.org@2027-01-15T080000Z@mail@home-*");
+        assert_eq!(exact, AcceptedLoss::exact("mail/ann@example.org", since, "mail@home-*"));
+        assert_eq!(AcceptedLoss::parse(&exact.to_string()), exact);
+        assert!(!AcceptedLoss::parse("node_modules/@types/a@b").is_exact());
+    }
+}

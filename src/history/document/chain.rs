@@ -1,0 +1,43 @@
+//! Defines the place of a backup in a chain of full and incremental backups.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use std::ops::Not;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The place of a backup in the chain of an incremental job.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ChainPosition {
+    /// Whether there is no evidence that the archive is a full backup.
+    #[serde(rename = "incremental")]
+    pub is_incremental: bool,
+    /// The archive that it builds on. If that has a receipt of an earlier release, the list begins with its full
+    /// backup.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub builds_on: Vec<String>,
+    /// Whether tar's snapshot file shows that it builds on that archive.
+    #[serde(rename = "confirmed", skip_serializing_if = "Not::not")]
+    pub is_confirmed: bool,
+    /// The archive of this chain after which a run has left no backup. A restore lacks the changes of that run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gap_after: Option<String>,
+    /// A digest of tar's snapshot file after the run, if veritar could read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<String>,
+    /// The number of files that tar was given by name, as far as the chain shows them.
+    pub unlisted_files: u64,
+    /// If the increment is an inner archive, the modification time of that member in seconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub inner_increment: Option<i64>,
+}
+
+impl ChainPosition {
+    /// Describes the gap in the chain, if it has one. The text is escaped.
+    pub fn describe_gap(&self) -> Option<String> {
+        let archive = veritar_core::escaped_short(self.gap_after.as_ref()?.as_bytes());
+        Some(format!("a run after {archive} has left no backup, so the later increments may lack its changes"))
+    }
+}

@@ -1,0 +1,145 @@
+//! Defines the scope of a backup: what the user has asked it to include and to leave out.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_core::escaped_short;
+
+use crate::census::stable_path;
+use crate::text_or_bytes::TextOrBytes;
+
+/// A description names at most this many differences between two scopes.
+const MAX_DESCRIBED: usize = 3;
+
+/// What a backup was asked to include and to leave out.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Scope {
+    /// The absolute paths that the user named. The list is empty if a command chooses the files.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    paths: Vec<TextOrBytes<'static>>,
+    /// The patterns that leave something out, with `*` for dates and versions.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    exclusions: BTreeSet<String>,
+    /// Whether other file systems were left out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    one_file_system: bool,
+}
+
+impl Scope {
+    /// Adds an absolute path that the user has named.
+    pub fn add_path(&mut self, path: &[u8]) {
+        self.paths.push(TextOrBytes::of(path).into_owned());
+    }
+
+    /// Adds a pattern that leaves something out.
+    pub fn add_exclusion(&mut self, pattern: &[u8]) {
+        let root = if pattern.starts_with(b"/") { "/" } else { "" };
+        self.exclusions.insert(format!("{root}{}", stable_path(pattern)));
+    }
+
+    /// Records that other file systems are left out.
+    pub fn set_one_file_system(&mut self) {
+        self.one_file_system = true;
+    }
+
+    /// Whether a backup with this scope has all that one with the `other` scope would have.
+    pub fn covers(&self, other: &Self) -> bool {
+        let excludes_no_more =
+            self.exclusions.is_subset(&other.exclusions) && (other.one_file_system || !self.one_file_system);
+        excludes_no_more && self.left_out_paths(other).is_empty()
+    }
+
+    /// Whether both scopes leave out the same, whatever their paths.
+    pub(super) fn has_same_options(&self, other: &Self) -> bool {
+        self.exclusions == other.exclusions && self.one_file_system == other.one_file_system
+    }
+
+    /// Returns the paths of `other` that this scope does not include.
+    pub(super) fn left_out_paths(&self, other: &Self) -> Vec<Vec<u8>> {
+        if self.paths.is_empty() || self.paths == other.paths {
+            return Vec::new();
+        }
+        let own = self.stable_paths();
+        let is_included = |path: &Vec<u8>| {
+            let path = stable_path(path);
+            let mut parents = crate::census::ancestors(&path);
+            // A path below one of ours may be on another file system.
+            own.contains(&path) || (!self.one_file_system && parents.any(|parent| own.contains(parent)))
+        };
+        other.paths().filter(|path| !is_included(path)).collect()
+    }
+
+    /// Returns the number of paths and options that only one of the two scopes has.
+    pub(super) fn distance(&self, other: &Self) -> usize {
+        let paths = self.stable_paths().symmetric_difference(&other.stable_paths()).count();
+        let exclusions = self.exclusions.symmetric_difference(&other.exclusions).count();
+        paths + exclusions + usize::from(self.one_file_system != other.one_file_system)
+    }
+
+    /// Names what a backup with this scope lacks of the `other` scope, as in `media, /srv/mail`. The text is escaped.
+    pub fn describe_omissions(&self, other: &Self) -> String {
+        let exclusions = self.exclusions.difference(&other.exclusions).map(|pattern| pattern.as_bytes().to_vec());
+        let mut omissions: Vec<String> =
+            exclusions.chain(self.left_out_paths(other)).map(|name| escaped_short(&name)).collect();
+        if self.one_file_system && !other.one_file_system {
+            omissions.push("other file systems".to_owned());
+        }
+        if omissions.len() > MAX_DESCRIBED {
+            let more = omissions.split_off(MAX_DESCRIBED).len();
+            omissions.push(format!("{more} more"));
+        }
+        omissions.join(", ")
+    }
+
+    /// Returns a text that is equal for scopes that differ only in dates.
+    pub(super) fn identity(&self) -> String {
+        serde_json::json!([self.stable_paths(), self.exclusions, self.one_file_system]).to_string()
+    }
+
+    fn paths(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.paths.iter().filter_map(|path| path.clone().into_bytes().ok())
+    }
+
+    fn stable_paths(&self) -> BTreeSet<String> {
+        self.paths().map(|path| stable_path(&path)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scope(paths: &[&str], exclusions: &[&str]) -> Scope {
+        let mut scope = Scope::default();
+        paths.iter().for_each(|path| scope.add_path(path.as_bytes()));
+        exclusions.iter().for_each(|pattern| scope.add_exclusion(pattern.as_bytes()));
+        scope
+    }
+
+    #[test]
+    fn a_scope_covers_those_that_include_no_more() {
+        let whole = scope(&["/srv"], &[]);
+        for narrower in [scope(&["/srv"], &["media"]), scope(&["/srv/a", "/srv/b"], &[])] {
+            assert!(whole.covers(&narrower) && !narrower.covers(&whole), "{narrower:?}");
+        }
+        assert!(!whole.covers(&scope(&["/srv2"], &[])));
+        assert!(scope(&["/"], &[]).covers(&whole));
+
+        let mut one_file_system = whole.clone();
+        one_file_system.set_one_file_system();
+        assert!(whole.covers(&one_file_system) && !one_file_system.covers(&whole));
+    }
+
+    #[test]
+    fn dates_and_spellings_are_no_change() {
+        let monday = scope(&["/dumps/2026/12/21", "/shop-2026-12-21.sql"], &["./log-20261221/"]);
+        let tuesday = scope(&["/dumps/2026/12/22", "/shop-2026-12-22.sql"], &["log-20261222"]);
+        assert_eq!(monday.identity(), tuesday.identity());
+        assert!(tuesday.covers(&monday));
+        assert!(!scope(&["/tenant_1"], &[]).covers(&scope(&["/tenant_2"], &[])));
+    }
+}

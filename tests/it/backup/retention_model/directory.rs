@@ -1,0 +1,95 @@
+//! A target directory in memory for the models that follow single files. veritar decides as in a real run, and the
+//! directory remembers which files each archive really has.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use jiff::Timestamp;
+use veritar_backup::{
+    ArchiveCondition, EarlierBackups, History, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive,
+    find_level, join_job, join_series, plan_deletions,
+};
+use veritar_history::document::{ArchiveRecord, Overall, PathPresence, Receipt, Report, Scope};
+use veritar_history::{CensusTaker, ItemChoices};
+
+pub const SERIES: &str = "command/web/site";
+
+/// Each file has this size.
+const FILE_BYTES: u64 = 1000;
+
+/// The version of each file, by its path.
+pub type Files = BTreeMap<String, u64>;
+
+/// One successful run.
+pub struct Run<'a> {
+    pub time: i64,
+    /// It is `None` for a run of an earlier release.
+    pub scope: Option<Scope>,
+    pub named_paths: Vec<Vec<u8>>,
+    pub files: Files,
+    pub level: Option<LevelEvidence<'a>>,
+    pub choices: ItemChoices,
+    pub policy: Retention,
+}
+
+#[derive(Default)]
+pub struct Directory {
+    pub history: History,
+    /// The files in each archive that exists.
+    pub archives: BTreeMap<String, Files>,
+    /// The complete receipts of all archives, including the deleted ones.
+    pub receipts: BTreeMap<String, Receipt>,
+}
+
+impl Directory {
+    /// Publishes an archive, and applies the policy. Returns its name, and the archives that were deleted.
+    pub fn back_up(&mut self, run: Run<'_>, disk: &dyn Fn(&[u8]) -> PathPresence) -> (String, Vec<(String, Files)>) {
+        let name = format!("archive{:03}", self.receipts.len());
+        let mut receipt = Receipt::new("command", Timestamp::from_second(run.time).unwrap());
+        (receipt.archive, receipt.family, receipt.scope) = (name.clone(), SERIES.to_owned(), run.scope);
+        let series = join_series(&mut receipt, None, &self.history, Path::new("backups"));
+        join_job(&mut receipt, &series, disk, Path::new("backups"));
+
+        receipt.verdict = Overall::Pass;
+        let mut is_comparable = true;
+        if let Some(evidence) = run.level {
+            let record = ArchiveRecord { facts: Some(evidence.facts.clone()), ..ArchiveRecord::default() };
+            receipt.report = Some(Report::new(Overall::Pass, vec![record]));
+            let load = |archive: &str| self.receipts.get(archive).cloned();
+            let earlier = EarlierBackups { of_job: &series.peers(&receipt), of_series: &series.receipts, load: &load };
+            receipt.chain = find_level(&evidence, &earlier).map(|level| level.position);
+            is_comparable = false;
+        }
+
+        let mut taker = CensusTaker::default();
+        taker.set_named_paths(&run.named_paths);
+        // Version 0 is an empty file.
+        run.files.iter().for_each(|(path, version)| taker.add_file(path.as_bytes(), FILE_BYTES * version.min(&1)));
+        let census = is_comparable.then(|| taker.finish().0);
+        // All archives have the same size, so that only the scopes, the census and the chains protect them.
+        receipt.set_content_bytes(FILE_BYTES);
+        let baseline = series.baseline(&receipt, |archive| self.receipts.get(archive)?.baseline.clone());
+        receipt.compare(baseline, census.as_ref(), true, &run.choices.for_series(|series| series == SERIES));
+
+        self.receipts.insert(name.clone(), receipt.clone());
+        self.history.receipts.push(receipt.without_details());
+        self.archives.insert(name.clone(), run.files);
+        (name, self.delete(&run.policy, JobSelection::Newest))
+    }
+
+    /// Deletes what the plan allows, and returns those archives.
+    pub fn delete(&mut self, policy: &Retention, jobs: JobSelection) -> Vec<(String, Files)> {
+        let stored = |receipt: &Receipt| StoredArchive {
+            receipt: receipt.clone(),
+            condition: ArchiveCondition::Intact,
+            is_held: false,
+        };
+        let archives = self.history.receipts.iter().map(stored).collect();
+        let inventory = Inventory { archives, decisions: self.history.decisions.clone() };
+        let plan = plan_deletions(&inventory, &SERIES.into(), policy, jobs);
+        let names = plan.deletions.iter().map(|deletion| &deletion.receipt.archive);
+        let deleted = names.map(|name| self.archives.remove_entry(name).unwrap()).collect();
+        self.history.receipts.retain(|receipt| self.archives.contains_key(&receipt.archive));
+        deleted
+    }
+}
