@@ -11,12 +11,19 @@ use veritar_core::{escaped_path, escaped_short};
 use veritar_history::Baseline;
 use veritar_history::document::{Jobs, PathPresence, Receipt, Standing};
 
+use crate::publish::Retention;
 use crate::series::JoinedSeries;
 
 /// Records the job in `receipt`, and warns if a new job leaves out something that the previous one included.
-pub fn join_job(receipt: &mut Receipt, series: &JoinedSeries, disk: &dyn Fn(&[u8]) -> PathPresence, directory: &Path) {
+pub fn join_job(
+    receipt: &mut Receipt,
+    series: &JoinedSeries,
+    policy: &Retention,
+    disk: &dyn Fn(&[u8]) -> PathPresence,
+    directory: &Path,
+) {
     let jobs = Jobs::of(series.receipts.iter());
-    receipt.job = receipt.scope.as_ref().map(|scope| jobs.next(scope, receipt.created, disk));
+    receipt.job = receipt.scope.as_ref().map(|scope| jobs.next(scope, &policy.describe(), receipt.created, disk));
 
     let is_first_run = !jobs.last_backups().iter().any(|last| last.is_of_job(receipt));
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));

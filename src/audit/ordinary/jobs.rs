@@ -28,7 +28,9 @@ pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
 
     let mut members_by_job = BTreeMap::<SeriesJob, Vec<Member<'_>>>::new();
     let mut has_passed_oldest = false;
-    for member in group.members {
+    for mut member in group.members {
+        // The numbers of the series also count the runs of the other jobs, which would look like deleted archives.
+        member.dated.sequence = member.file.record().and_then(|record| record.receipt.as_ref()?.job_run.clone());
         let job = job_of(&member).cloned();
         has_passed_oldest |= job.is_some();
         // A deleted archive has no receipt that would tell its job.

@@ -192,6 +192,10 @@ impl Product for CommandBackup {
             let words = [&command.program].into_iter().chain(&command.args);
             let line = CommandLine::of_words(words.map(|word| word.to_string_lossy().into_owned()).collect());
             line.add_exclusions_to(&mut scope);
+            // A word that names nothing here is meant for a shell, or for another machine.
+            for operand in line.tar_operands().iter().filter(|operand| product_file::exists(operand)) {
+                scope.add_path(absolute(operand).as_os_str().as_encoded_bytes());
+            }
             inspection.incremental_mode = line.incremental_mode();
         }
         if let Some(path) = path {

@@ -22,11 +22,14 @@ const EXCLUSIONS: [&str; 7] = [
     "--ignore-table",
 ];
 
+/// The options that leave out a whole kind of data, or whose value is often a temporary file.
+const OMITTING_FLAGS: [&str; 4] = ["--data-only", "--no-data", "--schema-only", "--exclude-"];
+
 /// The way in which a command makes incremental backups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IncrementalMode {
-    /// tar leaves out the files that are older than a date.
-    Newer,
+    /// tar leaves out the files that are older than a date. The path is known if the time of one file gives that date.
+    Newer(Option<PathBuf>),
     /// tar starts a new snapshot file, so the archive is a full backup.
     LevelZero,
     /// tar compares the files with a snapshot file. The path is known if the command names one, exactly once.
@@ -53,38 +56,62 @@ impl CommandLine {
     }
 
     pub(crate) fn incremental_mode(&self) -> Option<IncrementalMode> {
-        let options: Vec<TarOption<'_>> = self.0.iter().flat_map(|words| tar_options(words)).collect();
-        if options.contains(&TarOption::Newer) {
-            return Some(IncrementalMode::Newer);
-        }
-        let snapshots: Vec<&str> = options
-            .iter()
-            .filter_map(|option| if let TarOption::Snapshot(path) = option { Some(*path) } else { None })
-            .collect();
-        match snapshots[..] {
-            [] => None,
-            ["/dev/null"] => Some(IncrementalMode::LevelZero),
-            [_] if options.contains(&TarOption::LevelZero) => Some(IncrementalMode::LevelZero),
-            [path] => {
-                // Another mention may delete or replace the file before tar reads it.
-                let words = self.0.iter().flatten().filter(|word| !word.contains(char::is_whitespace));
-                let mentions = words.filter(|word| word.ends_with(base_name_str(path))).count();
-                Some(IncrementalMode::Snapshot((mentions <= 1).then(|| path.into())))
+        let (mut dates, mut snapshots, mut is_level_zero) = (Vec::new(), Vec::new(), false);
+        for argument in self.0.iter().flat_map(|words| tar_arguments(words)) {
+            match argument {
+                TarArgument::Newer(date) => dates.push(date),
+                TarArgument::Snapshot(path) => snapshots.push(path),
+                TarArgument::LevelZero => is_level_zero = true,
+                _ => {}
             }
-            _ => Some(IncrementalMode::Snapshot(None)),
+        }
+        match (&dates[..], &snapshots[..]) {
+            ([], []) => None,
+            ([date], _) if date.starts_with(['/', '.']) => Some(IncrementalMode::Newer(self.if_mentioned_once(date))),
+            ([_, ..], _) => Some(IncrementalMode::Newer(None)),
+            ([], [path]) if is_level_zero || *path == "/dev/null" => Some(IncrementalMode::LevelZero),
+            ([], [path]) => Some(IncrementalMode::Snapshot(self.if_mentioned_once(path))),
+            ([], _) => Some(IncrementalMode::Snapshot(None)),
         }
     }
 
-    /// Adds the options that leave something out to `scope`. The file of `--exclude-from` is often temporary, so such
-    /// options count without their values.
-    pub(crate) fn add_exclusions_to(&self, scope: &mut Scope) {
+    /// Another mention may delete or replace the file before tar reads it.
+    fn if_mentioned_once(&self, path: &str) -> Option<PathBuf> {
+        let words = self.0.iter().flatten().filter(|word| !word.contains(char::is_whitespace));
+        let mentions = words.filter(|word| word.ends_with(base_name_str(path))).count();
+        (mentions <= 1).then(|| path.into())
+    }
+
+    /// Returns the files and directories that tar is given. The list can have other words, such as those of a shell.
+    pub(crate) fn tar_operands(&self) -> Vec<PathBuf> {
+        let mut operands = Vec::new();
         for words in &self.0 {
-            let mut words = words.iter().map(String::as_str);
+            let mut directory = PathBuf::new();
+            for argument in tar_arguments(words) {
+                match argument {
+                    TarArgument::Directory(path) => directory.push(path),
+                    TarArgument::Operand(path) => operands.push(directory.join(path)),
+                    _ => {}
+                }
+            }
+        }
+        operands
+    }
+
+    /// Adds the options that leave something out to `scope`.
+    pub(crate) fn add_exclusions_to(&self, scope: &mut Scope) {
+        for command in &self.0 {
+            if tar_arguments(command).contains(&TarArgument::ExcludeFrom) {
+                scope.add_exclusion(b"--exclude-from");
+            }
+            add_pg_dump_selection(command, scope);
+
+            let mut words = command.iter().map(String::as_str);
             while let Some(word) = words.next() {
-                let (name, value) = word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value)));
+                let (name, value) = split_long_option(word);
                 if EXCLUSIONS.contains(&name) {
                     scope.add_exclusion(value.or_else(|| words.next()).unwrap_or_default().as_bytes());
-                } else if name.starts_with("--exclude-") {
+                } else if OMITTING_FLAGS.iter().any(|flag| name.starts_with(flag)) {
                     scope.add_exclusion(name.as_bytes());
                 } else if name == "--one-file-system" {
                     scope.set_one_file_system();
@@ -94,58 +121,120 @@ impl CommandLine {
     }
 }
 
+fn split_long_option(word: &str) -> (&str, Option<&str>) {
+    word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value)))
+}
+
+/// Adds the short options of `pg_dump` that leave something out, and those that select only some tables.
+fn add_pg_dump_selection(command: &[String], scope: &mut Scope) {
+    let mut words = command.iter().map(String::as_str).skip_while(|word| base_name_str(word) != "pg_dump");
+    let mut selected = Vec::new();
+    while let Some(word) = words.next() {
+        let (name, value) = match word.split_at_checked(2) {
+            Some(("--", _)) | None => split_long_option(word),
+            Some((option, value)) => (option, Some(value).filter(|value| !value.is_empty())),
+        };
+        match name {
+            "-T" | "-N" => scope.add_exclusion(value.or_else(|| words.next()).unwrap_or_default().as_bytes()),
+            "-t" | "-n" | "--table" | "--schema" => selected.extend(value.or_else(|| words.next())),
+            "-a" => scope.add_exclusion(b"--data-only"),
+            "-s" => scope.add_exclusion(b"--schema-only"),
+            _ => {}
+        }
+    }
+    if !selected.is_empty() {
+        selected.sort_unstable();
+        scope.add_exclusion(format!("all but {}", selected.join(" and ")).as_bytes());
+    }
+}
+
 #[derive(Debug, PartialEq, Eq)]
-enum TarOption<'a> {
-    Newer,
+enum TarArgument<'a> {
+    Newer(&'a str),
     LevelZero,
     Snapshot(&'a str),
+    ExcludeFrom,
+    Directory(&'a str),
+    Operand(&'a str),
 }
 
 fn is_tar(word: &str) -> bool {
     !word.contains(char::is_whitespace) && matches!(base_name_str(word), "tar" | "gtar" | "gnutar" | "bsdtar")
 }
 
-/// Returns the options of tar in one simple command, as far as they are about increments.
-fn tar_options(words: &[String]) -> Vec<TarOption<'_>> {
-    let mut words = words.iter().map(String::as_str).skip_while(|word| !is_tar(word)).skip(1).peekable();
-    let mut options = Vec::new();
+/// Returns the arguments of tar in one simple command, as far as they choose files.
+fn tar_arguments(words: &[String]) -> Vec<TarArgument<'_>> {
+    let words = words.iter().map(String::as_str).skip_while(|word| !is_tar(word)).skip(1);
+    let mut words = words.take_while(|word| !word.trim_start_matches('2').starts_with(['<', '>'])).peekable();
+    let mut arguments = Vec::new();
     let short_option = |letter, value| match letter {
-        'g' => Some(TarOption::Snapshot(value)),
-        'N' => Some(TarOption::Newer),
+        'g' => Some(TarArgument::Snapshot(value)),
+        'C' => Some(TarArgument::Directory(value)),
+        'N' => Some(TarArgument::Newer(value)),
+        'X' => Some(TarArgument::ExcludeFrom),
         _ => None,
     };
 
     // In the traditional style, as in `tar cgf SNAPSHOT -`, the values follow the letters in their order.
     let letters = words.next_if(|word| !word.starts_with('-')).unwrap_or_default();
     for letter in letters.chars().filter(|letter| OPTIONS_WITH_VALUE.contains(*letter)) {
-        options.extend(words.next().and_then(|value| short_option(letter, value)));
+        arguments.extend(words.next().and_then(|value| short_option(letter, value)));
     }
 
     while let Some(word) = words.next().filter(|word| *word != "--") {
         if word.starts_with("--") {
-            let (name, value) = word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value)));
+            let (name, value) = split_long_option(word);
+            let mut value = || value.or_else(|| words.next());
             // GNU tar accepts abbreviations.
-            if name.starts_with("--listed") {
-                options.extend(value.or_else(|| words.next()).map(TarOption::Snapshot));
-            } else if name.starts_with("--newer") || name.starts_with("--after") {
-                options.push(TarOption::Newer);
-            } else if name == "--level" && value.or_else(|| words.next()) == Some("0") {
-                options.push(TarOption::LevelZero);
+            match name {
+                _ if name.starts_with("--listed") => arguments.extend(value().map(TarArgument::Snapshot)),
+                _ if name.starts_with("--newer") || name.starts_with("--after") => {
+                    arguments.extend(value().map(TarArgument::Newer));
+                }
+                "--directory" => arguments.extend(value().map(TarArgument::Directory)),
+                "--level" => arguments.extend((value() == Some("0")).then_some(TarArgument::LevelZero)),
+                "--exclude" | "--exclude-from" | "--file" | "--files-from" => _ = value(),
+                _ => {}
             }
-        } else if let Some(letters) = word.strip_prefix('-')
-            && let Some((position, letter)) =
-                letters.char_indices().find(|(_, letter)| OPTIONS_WITH_VALUE.contains(*letter))
-        {
+        } else if let Some(letters) = word.strip_prefix('-') {
+            let with_value = letters.char_indices().find(|(_, letter)| OPTIONS_WITH_VALUE.contains(*letter));
+            let Some((position, letter)) = with_value else { continue };
             let attached = letters.get(position + 1..).filter(|value| !value.is_empty());
-            options.extend(attached.or_else(|| words.next()).and_then(|value| short_option(letter, value)));
+            arguments.extend(attached.or_else(|| words.next()).and_then(|value| short_option(letter, value)));
+        } else {
+            arguments.push(TarArgument::Operand(word));
         }
     }
-    options
+    arguments.extend(words.map(TarArgument::Operand));
+    arguments
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_spelling_of_an_omission_narrows_the_scope() {
+        let scope = |script: &str| {
+            let mut scope = Scope::default();
+            CommandLine::of_script(script).add_exclusions_to(&mut scope);
+            scope
+        };
+        let whole = scope("pg_dump -Fc -h db -U postgres shop | tar -t -s");
+        assert_eq!(whole, Scope::default());
+        for options in ["-T log", "-Nlog", "-t orders", "--schema=public", "-s", "--exclude-table log"] {
+            assert!(!scope(&format!("pg_dump {options} shop")).covers(&whole), "{options}");
+        }
+        assert_eq!(scope("pg_dump -T log"), scope("pg_dump --exclude-table=log"));
+        assert!(!scope("pg_dump -t a").covers(&scope("pg_dump -t a -t b")));
+        assert_eq!(scope("tar -cX list app"), scope("tar -c --exclude-from other app"));
+    }
+
+    #[test]
+    fn operands_follow_the_directory_before_them() {
+        let line = CommandLine::of_script("tar -cf out --exclude tmp a -C /srv b -C c -- -d > log");
+        assert_eq!(line.tar_operands(), ["a", "/srv/b", "/srv/c/-d"].map(PathBuf::from));
+    }
 
     /// The forms are those of "The Three Option Styles" in the manual of GNU tar.
     #[test]
@@ -161,8 +250,8 @@ mod tests {
             (&["sh", "-c", "tar -cg one a; tar -cg two b"], Some(IncrementalMode::Snapshot(None))),
             (&["tar", "-g", "state", "--level=0", "-c", "app"], Some(IncrementalMode::LevelZero)),
             (&["tar", "-g", "/dev/null", "-c", "app"], Some(IncrementalMode::LevelZero)),
-            (&["tar", "-c", "--newer-mtime=2 days ago", "app"], Some(IncrementalMode::Newer)),
-            (&["ssh", "host", "tar -cN ./stamp app"], Some(IncrementalMode::Newer)),
+            (&["tar", "-c", "--newer-mtime=2 days ago", "app"], Some(IncrementalMode::Newer(None))),
+            (&["ssh", "host", "tar -cN ./stamp app"], Some(IncrementalMode::Newer(Some("./stamp".into())))),
             (&["tar", "-cflog", "app"], None),
             (&["tar", "-C", "-g", "-c", "app"], None),
             (&["tar", "-c", "--", "-g", "app"], None),

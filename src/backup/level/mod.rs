@@ -10,9 +10,16 @@ mod command_line;
 pub(crate) use command_line::CommandLine;
 pub use command_line::IncrementalMode;
 
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::code;
 use veritar_history::document::{ChainPosition, Receipt};
 use veritar_history::{ChainLink, Facts, InnerSnapshotArchive, SnapshotArchive};
+
+/// A script normally touches the file for `tar --newer` this soon after its backup.
+const PROMPT_TOUCH: SignedDuration = SignedDuration::from_secs(2);
+
+/// It can take this long, if the script does something else first.
+const LATE_TOUCH: SignedDuration = SignedDuration::from_hours(1);
 
 /// The digests of a snapshot file that tar has written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +37,8 @@ pub struct LevelEvidence<'a> {
     pub mode: Option<&'a IncrementalMode>,
     /// The snapshot file before and after the run, if tar has written it on this machine.
     pub snapshot: Option<&'a SnapshotChange>,
+    /// The time of the file that `tar --newer` was given, and the time at which the run began.
+    pub period: Option<(Timestamp, Timestamp)>,
     /// The facts about the archive.
     pub facts: &'a Facts,
     /// Whether the command has written the archive itself, and it has directories. With a snapshot file, tar would have
@@ -83,7 +92,7 @@ pub fn find_level(evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) ->
         previous.is_none_or(|previous| oldest.is_some_and(|oldest| oldest < previous.created.as_second()))
     };
     let has_all_unlisted_files = match evidence.mode {
-        Some(IncrementalMode::Newer) => false,
+        Some(IncrementalMode::Newer(_)) => false,
         _ if has_new_snapshot => true,
         _ if tars.is_empty() => evidence.has_own_directories,
         _ if unlisted_files == 0 && predecessor.unlisted_files == 0 => true,
@@ -131,6 +140,14 @@ fn inner_archives(evidence: &LevelEvidence<'_>, previous: Option<&Receipt>) -> V
     evidence.facts.inner_snapshot_archives.iter().filter(is_of_job).copied().collect()
 }
 
+/// Whether the period that `tar --newer` covers begins so long after the `previous` backup that another run has moved
+/// its start.
+fn begins_after(previous: &Receipt, (start, now): (Timestamp, Timestamp), follows_failed_run: bool) -> bool {
+    let end = previous.finished.unwrap_or(previous.created);
+    let usual_delay = (now.duration_since(end) / 4).clamp(PROMPT_TOUCH, LATE_TOUCH);
+    start.duration_since(end) > if follows_failed_run { PROMPT_TOUCH } else { usual_delay }
+}
+
 /// What a backup builds on, if it is incremental.
 #[derive(Default)]
 struct Predecessor {
@@ -154,7 +171,11 @@ impl Predecessor {
         let mut predecessor =
             if previous.job.is_none() { Self::of_earlier_release(earlier) } else { Self::of(previous) };
         let has_foreign_snapshot = used_snapshot.is_some() && left_snapshot(previous).is_some();
-        if has_foreign_snapshot || evidence.follows_failed_run {
+        let has_gap = match evidence.period {
+            Some(period) => begins_after(previous, period, evidence.follows_failed_run),
+            None => has_foreign_snapshot || evidence.follows_failed_run,
+        };
+        if has_gap {
             predecessor.gap_after.get_or_insert_with(|| previous.archive.clone());
         }
         predecessor
@@ -176,7 +197,7 @@ impl Predecessor {
         let unlisted_if_full = |receipt: &&Receipt| {
             let receipt = (earlier.load)(&receipt.archive).filter(|receipt| !receipt.may_be_incremental())?;
             let mut modes = receipt.ran.iter().map(|ran| CommandLine::of_script(&ran.command).incremental_mode());
-            if modes.any(|mode| mode == Some(IncrementalMode::Newer)) {
+            if modes.any(|mode| matches!(mode, Some(IncrementalMode::Newer(_)))) {
                 return None;
             }
             let report = receipt.archive_report()?;

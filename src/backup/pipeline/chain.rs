@@ -1,6 +1,6 @@
 //! Collects the evidence for the [level](crate::level) of a backup while it runs, and warns about its chain.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::counted_as;
 use veritar_history::document::Receipt;
 use veritar_verify::Verification;
@@ -21,6 +21,8 @@ const START_CHAIN: &str = "delete tar's snapshot file, or run the backup once wi
 pub(super) struct ChainWatch {
     mode: Option<IncrementalMode>,
     snapshot: Option<SnapshotFile>,
+    /// The time of the file that `tar --newer` is given.
+    newer_than: Option<Timestamp>,
     /// The archive whose marker this run removes if it succeeds.
     marked_archive: Option<String>,
     follows_failed_run: bool,
@@ -46,7 +48,13 @@ impl ChainWatch {
             Some(IncrementalMode::Snapshot(Some(path))) => SnapshotFile::before_run(path),
             _ => None,
         };
-        let mut watch = Self { mode, snapshot, marked_archive: None, follows_failed_run: false };
+        let newer_than = match &mode {
+            Some(IncrementalMode::Newer(Some(path))) => {
+                path.metadata().and_then(|metadata| metadata.modified()).ok().and_then(|time| time.try_into().ok())
+            }
+            _ => None,
+        };
+        let mut watch = Self { mode, snapshot, newer_than, marked_archive: None, follows_failed_run: false };
         let previous = series.peers(receipt).pop();
         if let Some(previous) = previous.filter(|previous| may_be_incremental(watch.mode.as_ref(), previous)) {
             watch.follows_failed_run = directory.mark_run_after(&previous.archive)?;
@@ -74,6 +82,7 @@ impl ChainWatch {
         let evidence = LevelEvidence {
             mode: self.mode.as_ref(),
             snapshot: snapshot.as_ref(),
+            period: self.newer_than.map(|start| (start, receipt.created)),
             facts: &verified.facts,
             has_own_directories: !is_packed && verified.inventory.directories > 0,
             follows_failed_run: self.follows_failed_run,
@@ -107,11 +116,17 @@ pub(super) fn report_waiting_archives(receipt: &mut Receipt, expired: &Expired, 
     let archives = counted_as(waiting, "expired archive waits", "expired archives wait");
     receipt.add_fact(Receipt::RETENTION_FACT, format!("{archives} for a newer full backup"));
 
-    let last_full = series.peers(receipt).into_iter().rfind(|earlier| !earlier.may_be_incremental());
+    let peers = series.peers(receipt);
+    let last_full = peers.iter().rfind(|earlier| !earlier.may_be_incremental());
     if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
-        receipt.add_warning(format!(
-            "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; an archive by \
-             `tar --listed-incremental --exclude` never counts as full"
-        ));
+        let begins_chain = |receipt: &Receipt| receipt.chain.as_ref().is_some_and(|chain| !chain.is_incremental);
+        let has_exclusions = peers.iter().any(|earlier| begins_chain(earlier) && earlier.is_incremental());
+        receipt.add_warning(if has_exclusions || begins_chain(receipt) {
+            "no archive is deleted, because tar lists excluded files as unchanged even in a full backup; delete old \
+             chains and their receipts yourself"
+                .to_owned()
+        } else {
+            format!("no archive is deleted, because the series has no recent full backup; {START_CHAIN}")
+        });
     }
 }

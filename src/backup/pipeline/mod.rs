@@ -302,8 +302,11 @@ fn run(
                 receipt.set_content_bytes(totals.payload_bytes);
             }
             let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
-            let baseline = succession::baseline(receipt, series, directory, options, context);
+            let mut baseline = succession::baseline(receipt, series, directory, options, context);
             let census = outcome.facts.census.as_deref().filter(|_| census_use == CensusUse::Compare);
+            if let Some((previous, census)) = succession::latest_good(series, receipt).zip(census) {
+                succession::add_named_paths(&mut baseline, previous, census, named_paths, options, context);
+            }
             receipt.compare(baseline, census, is_secret, &choices_for(receipt, options));
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.

@@ -4,8 +4,8 @@
 
 use veritar_core::{KnownSecrets, escaped_path, escaped_short};
 use veritar_history::document::{ChainPosition, Overall, Receipt, last_without_baseline};
-use veritar_history::{Baseline, ItemChoices};
-use veritar_verify::verify_with_facts;
+use veritar_history::{Baseline, Census, ItemChoices};
+use veritar_verify::{Verification, verify_with_facts};
 
 use super::BackupOptions;
 use crate::context::BackupContext;
@@ -43,7 +43,7 @@ pub(super) fn join_series(
     // may be continued by any machine, so its receipts name no machine.
     let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
-    join_job(receipt, &series, &presence_on_disk, &directory);
+    join_job(receipt, &series, &options.retention, &presence_on_disk, &directory);
     Ok(series)
 }
 
@@ -87,17 +87,47 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
         unread.truncate(full + 1);
     }
     for earlier in unread.into_iter().rev().take_while(|_| context.check_stop().is_ok()) {
-        let Some(archive) = options.target.archive(&earlier.archive) else { continue };
-        context.notify(&format!("reading {} to compare its contents", escaped_short(earlier.archive.as_bytes())));
-        let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
-        let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
-        let Ok(verified) = verify_with_facts(archive, &options.verify, &mut secrets) else { continue };
+        let Some(verified) = read_again(&earlier.archive, &[], options, context) else { continue };
         let census = verified.facts.census.as_deref();
         earlier.add_to_baseline(baseline, census, !earlier.is_unencrypted(), &choices_for(earlier, options));
         if census.is_some() {
             baseline.read_archives.insert(earlier.archive.clone());
         }
     }
+}
+
+/// Adds the named paths to a baseline that an earlier release has left, by reading its last archive. Otherwise, a path
+/// that has lost its content since then would go unnoticed.
+pub(super) fn add_named_paths(
+    baseline: &mut Baseline,
+    previous: &Receipt,
+    census: &Census,
+    named_paths: &[Vec<u8>],
+    options: &BackupOptions,
+    context: &BackupContext,
+) {
+    let is_from_earlier_release = previous.scope.is_none() && baseline.latest().archive == previous.archive;
+    if is_from_earlier_release
+        && baseline.lacks_named_items_of(census)
+        && let Some(earlier) = read_again(&previous.archive, named_paths, options, context)
+        && let Some(earlier_census) = &earlier.facts.census
+    {
+        baseline.add_named_items(earlier_census);
+    }
+}
+
+/// Verifies an earlier archive with the passphrase of this backup.
+fn read_again(
+    name: &str,
+    named_paths: &[Vec<u8>],
+    options: &BackupOptions,
+    context: &BackupContext,
+) -> Option<Verification> {
+    let archive = options.target.archive(name)?.with_named_paths(named_paths.to_vec());
+    context.notify(&format!("reading {} to compare its contents", escaped_short(name.as_bytes())));
+    let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
+    let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
+    verify_with_facts(archive, &options.verify, &mut secrets).ok()
 }
 
 /// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets

@@ -37,6 +37,24 @@ pub struct Retention {
     pub within_seconds: u32,
 }
 
+impl Retention {
+    /// Returns a short text that is equal for equal policies, such as `last=3 daily=7`.
+    pub(crate) fn describe(&self) -> String {
+        let Self { last, daily, weekly, monthly, yearly, within_days, within_seconds } = *self;
+        let counts = [
+            ("last", last),
+            ("daily", daily),
+            ("weekly", weekly),
+            ("monthly", monthly),
+            ("yearly", yearly),
+            ("days", within_days),
+            ("seconds", within_seconds),
+        ];
+        let in_use = counts.iter().filter(|(_, count)| *count > 0);
+        in_use.map(|(name, count)| format!("{name}={count}")).collect::<Vec<_>>().join(" ")
+    }
+}
+
 /// The reason why an archive is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeepReason {

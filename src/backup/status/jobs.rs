@@ -2,6 +2,8 @@
 //!
 //! The doc comments of the serialized types are the descriptions in the published JSON Schema.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_message, escaped_short};
@@ -20,7 +22,7 @@ pub(super) struct JobStatus {
     /// The first files that changed while the last backup of a job read them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) changed_files: Vec<String>,
-    /// Present if a run is missing from the chain of the last incremental backup.
+    /// Present if a run or an archive is missing from the chain of the last incremental backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) chain_gap: Option<String>,
     /// Present while expired archives are kept for lack of a newer full backup.
@@ -66,5 +68,21 @@ impl JobStatus {
         self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));
         let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));
         self.retention = self.retention.take().or(retention);
+    }
+}
+
+/// Names the first archive that `last` needs, and that is gone together with its receipt. An archive whose receipt
+/// remains may only have been moved to other storage.
+pub(super) fn describe_missing_link<'r>(last: &'r Receipt, all: impl Iterator<Item = &'r Receipt>) -> Option<String> {
+    let mut by_archive: BTreeMap<&String, &Receipt> = all.map(|receipt| (&receipt.archive, receipt)).collect();
+    let mut link = last;
+    // Each round takes one receipt, so the loop ends.
+    loop {
+        let base = link.chain.as_ref().filter(|chain| chain.is_confirmed)?.builds_on.last()?;
+        let Some(receipt) = by_archive.remove(base) else {
+            let [own, base] = [&link.archive, base].map(|name| escaped_short(name.as_bytes()));
+            return Some(format!("{own} needs {base}, which is missing"));
+        };
+        link = receipt;
     }
 }

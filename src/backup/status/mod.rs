@@ -26,7 +26,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_path, shell_quoted};
-use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId, Tool, is_origin};
+use veritar_history::document::{Jobs, Overall, Receipt, SeriesDecisions, SeriesId, Tool, is_origin};
 use veritar_history::{Baseline, Loss, SeriesPosition, in_order};
 use veritar_report::schema_of;
 
@@ -45,7 +45,7 @@ const NOT_LOCKED: &str = "the last good backup lacks the protection that --objec
 const NO_PARITY: &str = "the PAR2 files of the last good backup are missing; run the backup again";
 
 /// The message for an incremental backup whose chain lacks a run.
-const CHAIN_GAP: &str = "the chain of the last backup lacks a run; make a full backup";
+const CHAIN_GAP: &str = "the chain of the last backup is incomplete; make a full backup";
 
 /// The message for a series whose last run published no archive.
 const LAST_RUN_FAILED: &str = "the last run failed";
@@ -344,6 +344,8 @@ impl Series {
         let comparable: Vec<&FoundRun> = runs.iter().copied().filter(is_comparable).collect();
         let receipts: Vec<&Receipt> = comparable.iter().map(|run| &run.receipt).collect();
         let mut jobs = JobStatus::of(&receipts, decisions);
+        let with_receipts = runs.iter().filter(|run| run.kind != RunKind::Failed).map(|run| &run.receipt);
+        jobs.chain_gap = jobs.chain_gap.or_else(|| jobs::describe_missing_link(&last_good?.receipt, with_receipts));
         let is_of_last_job = |run: &&FoundRun| {
             run.receipt.job.is_none() || last_good.is_some_and(|last| last.receipt.is_of_job(&run.receipt))
         };
@@ -432,13 +434,15 @@ fn check_series(
     }
 }
 
-/// Returns the failed runs after the last success. If several entries of a backup plan share the series, a failure is
-/// only resolved by a later success of the same entry.
+/// Returns the failed runs after the last success. If several jobs or entries of a backup plan share the series, a
+/// failure is only resolved by a later success of the same one.
 fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> bool) -> Vec<&'r FoundRun> {
     // A failure without a plan entry is resolved by a success of any entry.
     let is_unresolved = |failure: &&FoundRun| {
         let entry = &failure.receipt.plan_entry;
-        let can_resolve = |run: &FoundRun| entry.is_none() || run.receipt.plan_entry == *entry;
+        let can_resolve = |run: &FoundRun| {
+            (entry.is_none() || run.receipt.plan_entry == *entry) && !Jobs::are_separate(&failure.receipt, &run.receipt)
+        };
         let last_success = runs.iter().rfind(|run| is_success(run) && can_resolve(run));
         last_success.is_none_or(|success| failure.is_after(success))
     };

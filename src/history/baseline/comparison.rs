@@ -94,6 +94,22 @@ impl Baseline {
         &self.latest
     }
 
+    /// Whether `census` has an item for a named path that this baseline has never seen.
+    pub fn lacks_named_items_of(&self, census: &Census) -> bool {
+        census.items.iter().any(|(name, item)| item.naming != Naming::None && !self.knows(name))
+    }
+
+    /// Adds the items for named paths from another census of the latest backup.
+    pub fn add_named_items(&mut self, census: &Census) {
+        for (name, item) in census.items.iter().filter(|(_, item)| item.naming != Naming::None && item.amount() > 0) {
+            if !self.knows(name) {
+                let tracked = self.items.entry(self.stored_name(name).into_owned()).or_default();
+                tracked.see(*item, Rank::of(name), true);
+                tracked.establish();
+            }
+        }
+    }
+
     /// Whether no backup was compared yet.
     pub fn is_empty(&self) -> bool {
         self.backups == 0

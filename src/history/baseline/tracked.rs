@@ -12,7 +12,7 @@ use crate::census::{Item, ItemKind, Naming, Rank};
 /// An item is expected once it had data in this many backups in a row.
 const MIN_STREAK: u64 = 3;
 
-/// A path that a glob no longer names is expected only if it was named in at least this many backups in a row.
+/// A file that a glob no longer names is expected only if it was named in at least this many backups in a row.
 const MIN_NAMED_STREAK: u64 = 2;
 
 /// A directory with fewer files is not reported, unless the user has named it.
@@ -150,7 +150,9 @@ impl Tracked {
         let is_too_small = self.item.kind == ItemKind::Directory && self.item.amount() < MIN_FILES;
         let was_named = self.item.naming == Naming::Path && self.streak >= MIN_NAMED_STREAK;
         let is_data = was_named || !(is_volatile || is_too_small || self.item.kind == ItemKind::File);
-        self.is_severe() || is_watched || (self.streak >= MIN_STREAK.min(backups) && is_data)
+        // A directory may be on a disk that is only attached now and then.
+        let is_named_directory = self.item.naming == Naming::Path && self.item.kind == ItemKind::Directory;
+        self.is_severe() || is_watched || is_named_directory || (self.streak >= MIN_STREAK.min(backups) && is_data)
     }
 
     /// Whether the item is absent, although the user still names its path.

@@ -367,6 +367,9 @@ pub struct ReceiptSummary {
     /// The job that the backup counts for, if several jobs write to the series.
     #[serde(skip)]
     pub job: Option<SeriesJob>,
+    /// The identifier of the job that made the backup, and the number of the run within that job.
+    #[serde(skip)]
+    pub job_run: Option<(String, u64)>,
     /// The place of the backup in its chain, if its job is incremental.
     #[serde(skip)]
     pub chain: Option<Box<ChainPosition>>,

@@ -30,6 +30,9 @@ const OVERDUE_INTERVALS: i32 = 2;
 /// A job that has run only once beside a scheduled one is awaited for this long, because it may be weekly.
 const FIRST_WAIT: SignedDuration = SignedDuration::from_hours(8 * 24);
 
+/// With fewer runs, a scope that has returned may be that of manual backups. It ceases to be a job when it is overdue.
+const MIN_ESTABLISHED_RUNS: u64 = 4;
+
 /// A job remembers this many of the jobs that it has followed.
 const MAX_FOLLOWED: usize = 16;
 
@@ -44,6 +47,11 @@ pub struct Job {
     /// The time of its first backup (RFC 3339).
     #[schemars(with = "String")]
     pub started: Timestamp,
+    /// The number of its backups so far.
+    pub runs: u64,
+    /// The `--keep` options of its last backup.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    policy: String,
     /// The jobs that this one may have replaced. The last one is the job that its first backup was compared with.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     follows: Vec<String>,
@@ -66,7 +74,8 @@ impl Job {
     /// Returns the state after a run that comes `gap` after the last. One manual run hardly shortens the interval.
     fn after(&self, gap: SignedDuration) -> Self {
         let interval = self.interval().map_or(gap, |usual| gap.max(usual - usual / 4));
-        Self { interval_seconds: (interval >= MIN_INTERVAL).then_some(interval.as_secs()), ..self.clone() }
+        let interval_seconds = (interval >= MIN_INTERVAL).then_some(interval.as_secs());
+        Self { runs: self.runs.saturating_add(1), interval_seconds, ..self.clone() }
     }
 }
 
@@ -140,15 +149,22 @@ impl<'r> Jobs<'r> {
         let current_job = current.job.as_ref();
 
         let was_followed = current_job.is_some_and(|own| own.follows.contains(&job.id) && last.created <= own.started);
-        if job.has_returned && !was_followed {
-            return Standing::Separate;
-        }
         let wait = match job.interval() {
             Some(interval) => Some(interval.saturating_mul(OVERDUE_INTERVALS)),
             None => current_job.and_then(Job::interval).map(|_| FIRST_WAIT),
         };
         let is_awaited = wait.is_some_and(|wait| current.created.duration_since(last.created) <= wait);
+        let has_lapsed = job.runs < MIN_ESTABLISHED_RUNS && job.interval().is_some() && !is_awaited;
+        if job.has_returned && !was_followed && !has_lapsed {
+            return Standing::Separate;
+        }
         if is_awaited { Standing::Awaited } else { Standing::Superseded }
+    }
+
+    /// Whether the `failed` run belongs to a job that recurs beside that of `other`. The failure itself can be the
+    /// first return of its job.
+    pub fn are_separate(failed: &'r Receipt, other: &Receipt) -> bool {
+        Self { last: vec![failed] }.standing(failed, other) == Standing::Separate
     }
 
     /// Returns the last backup of the job that continues the work of the job of `receipt`. That is its own job, unless
@@ -181,17 +197,20 @@ impl<'r> Jobs<'r> {
         self.heir(receipt).is_some_and(|heir| !heir.covers(receipt))
     }
 
-    /// Returns the job of the next backup, which has this `scope` and begins at `now`.
-    pub fn next(&self, scope: &Scope, now: Timestamp, disk: &dyn Fn(&[u8]) -> PathPresence) -> Job {
+    /// Returns the job of the next backup, which has this `scope` and retention `policy`, and begins at `now`.
+    pub fn next(&self, scope: &Scope, policy: &str, now: Timestamp, disk: &dyn Fn(&[u8]) -> PathPresence) -> Job {
         let scopes = || self.last.iter().filter_map(|last| Some((*last, last.scope.as_ref()?, last.job.as_ref()?)));
-        let continued = scopes().filter(|(last, earlier, _)| is_unchanged(earlier, last.created, scope, disk));
+        let continued = scopes().filter(|(last, earlier, job)| {
+            // Other paths together with other options come from another command line.
+            (job.policy == policy || scope.distance(earlier) == 0) && is_unchanged(earlier, last.created, scope, disk)
+        });
         // Only the paths that a job could have named, but did not, speak against it.
         let difference = |(last, earlier, _): &(&Receipt, &Scope, &Job)| {
             let further = earlier.left_out_paths(scope);
             (further.iter().filter(|path| !is_newer_than(disk(path), last.created)).count(), scope.distance(earlier))
         };
         if let Some((last, _, job)) = continued.min_by_key(difference) {
-            let mut job = job.after(now.duration_since(last.created));
+            let mut job = Job { policy: policy.to_owned(), ..job.after(now.duration_since(last.created)) };
             job.has_returned |= self.last.first().is_some_and(|newest| !newest.is_of_job(last));
             return job;
         }
@@ -202,7 +221,7 @@ impl<'r> Jobs<'r> {
         while scopes().any(|(.., job)| job.id == id) {
             id = digest(id);
         }
-        let mut next = Job { id, started: now, ..Job::default() };
+        let mut next = Job { id, started: now, runs: 1, policy: policy.to_owned(), ..Job::default() };
 
         // If this run is an edited job, it is the one that was due.
         let is_early = |last: &Receipt, job: &Job| {

@@ -418,7 +418,7 @@ impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
         let shrank_from = receipt.usual_size_if_shrunk();
-        let Receipt { product, family, sequence, created, bytes, baseline, chain, changed_files, .. } = receipt;
+        let Receipt { product, family, sequence, created, bytes, baseline, job, chain, changed_files, .. } = receipt;
         Self {
             product,
             series: family,
@@ -432,6 +432,7 @@ impl From<Receipt> for ReceiptSummary {
             shrank_from,
             baseline: baseline.map(Box::new),
             job: None,
+            job_run: job.map(|job| (job.id, job.runs)),
             chain: chain.map(Box::new),
             changed_files,
         }

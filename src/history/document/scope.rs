@@ -8,7 +8,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::escaped_short;
 
-use crate::census::stable_path;
 use crate::text_or_bytes::TextOrBytes;
 
 /// A description names at most this many differences between two scopes.
@@ -38,7 +37,7 @@ impl Scope {
     /// Adds a pattern that leaves something out.
     pub fn add_exclusion(&mut self, pattern: &[u8]) {
         let root = if pattern.starts_with(b"/") { "/" } else { "" };
-        self.exclusions.insert(format!("{root}{}", stable_path(pattern)));
+        self.exclusions.insert(format!("{root}{}", scope_path(pattern)));
     }
 
     /// Records that other file systems are left out.
@@ -65,7 +64,7 @@ impl Scope {
         }
         let own = self.stable_paths();
         let is_included = |path: &Vec<u8>| {
-            let path = stable_path(path);
+            let path = scope_path(path);
             let mut parents = crate::census::ancestors(&path);
             // A path below one of ours may be on another file system.
             own.contains(&path) || (!self.one_file_system && parents.any(|parent| own.contains(parent)))
@@ -105,8 +104,23 @@ impl Scope {
     }
 
     fn stable_paths(&self) -> BTreeSet<String> {
-        self.paths().map(|path| stable_path(&path)).collect()
+        self.paths().map(|path| scope_path(&path)).collect()
     }
+}
+
+/// Returns a path or pattern with `*` for its dates, and for the random suffixes that `mktemp` makes.
+fn scope_path(path: &[u8]) -> String {
+    /// `mktemp` is normally given at least this many places.
+    const MIN_RANDOM_CHARS: usize = 6;
+    let without_random_suffix = |name: &str| {
+        let (stem, suffix) = name.rsplit_once('.')?;
+        let is_random = suffix.len() >= MIN_RANDOM_CHARS && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        (is_random && (stem.ends_with("tmp") || stem.ends_with("temp"))).then(|| format!("{stem}.*"))
+    };
+    let path = String::from_utf8_lossy(path);
+    let names: Vec<String> =
+        path.split('/').map(|name| without_random_suffix(name).unwrap_or_else(|| name.to_owned())).collect();
+    crate::census::stable_path(names.join("/").as_bytes())
 }
 
 #[cfg(test)]
@@ -136,8 +150,8 @@ mod tests {
 
     #[test]
     fn dates_and_spellings_are_no_change() {
-        let monday = scope(&["/dumps/2026/12/21", "/shop-2026-12-21.sql"], &["./log-20261221/"]);
-        let tuesday = scope(&["/dumps/2026/12/22", "/shop-2026-12-22.sql"], &["log-20261222"]);
+        let monday = scope(&["/dumps/2026/12/21", "/shop-2026-12-21.sql"], &["./log-20261221/", "tmp.Zq81xk"]);
+        let tuesday = scope(&["/dumps/2026/12/22", "/shop-2026-12-22.sql"], &["log-20261222", "tmp.a0PPbc"]);
         assert_eq!(monday.identity(), tuesday.identity());
         assert!(tuesday.covers(&monday));
         assert!(!scope(&["/tenant_1"], &[]).covers(&scope(&["/tenant_2"], &[])));

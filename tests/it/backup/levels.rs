@@ -70,6 +70,24 @@ fn a_backup_with_newer_keeps_its_full_backup() {
 }
 
 #[test]
+fn the_time_of_the_file_for_newer_shows_whether_a_run_is_missing() {
+    let site = site();
+    let increment = "night -- tar --newer ./stamp -c app";
+    run(&site, &format!("night -- tar -c app; touch stamp; ! back_up --discard-failed -- false; {increment}"));
+    assert_steps_restore_the_source(&site);
+
+    run(&site, &format!("touch -d '1 minute' stamp; touch -d '2 minutes' app/env; {increment}"));
+    assert_eq!(site.run("veritar status b").0, 1);
+}
+
+#[test]
+fn status_and_audit_miss_a_deleted_increment() {
+    let site = site();
+    run(&site, "for n in 1 2 3; do night -- tar -g state -c app; done; rm $(archives | sed -n 2p)*");
+    assert_eq!((site.run("veritar status b").0, audit(&site).0), (1, 1));
+}
+
+#[test]
 fn an_inner_increment_keeps_its_full_backup() {
     let jobs = [
         "night --path out -- sh -c 'mkdir out; tar -g state -czf out/app.tgz app'",
@@ -127,7 +145,7 @@ fn a_run_without_a_backup_breaks_the_chain() {
 #[test]
 fn a_failure_that_left_the_snapshot_file_alone_breaks_nothing() {
     let site = site();
-    run(&site, "night -- tar -g state -c app; ! back_up -- sh -c 'echo error; false'; night -- tar -g state -c app");
+    run(&site, "night -- tar -g state -c app; ! back_up --discard-failed -- false; night -- tar -g state -c app");
     assert_steps_restore_the_source(&site);
 }
 

@@ -51,6 +51,19 @@ fn a_named_path_keeps_its_last_copy_whatever_its_name_or_size() {
 }
 
 #[test]
+fn a_named_file_is_protected_from_the_first_night_after_an_upgrade() {
+    if !program("a_named_file_is_protected_from_the_first_night_after_an_upgrade", "jq") {
+        return;
+    }
+    let site = Site::new(
+        "seq 99 > vault; back_up etc vault
+        jq 'del(.scope, .job, .baseline.items.vault)' b/*.json > edited; cat edited > b/*.json",
+    );
+    site.ok(": > vault; back_up etc vault; back_up etc vault");
+    assert_eq!(site.number("copies vault"), 1);
+}
+
+#[test]
 fn a_cache_below_a_named_path_is_still_a_cache() {
     let site = Site::new("files app/cache 50; files app/code 2; back_up app; rm app/cache/*");
     assert!(!site.ok("back_up app").contains("loss/"));
@@ -80,14 +93,53 @@ fn two_jobs_share_a_series_without_alarms() {
 }
 
 #[test]
+fn the_failure_of_one_job_is_not_resolved_by_another() {
+    let job =
+        |options: &str| format!("veritar backup command --name site --to b --unencrypted -- tar -c {options} etc");
+    let (nightly, weekly) = (job("--exclude etc1"), job(""));
+    let site = Site::new(&format!("{weekly}; {nightly}; ! {weekly} missing; {nightly}"));
+    assert_eq!(site.0.run("veritar status b").0, 1);
+    site.ok(&format!("{weekly}; veritar status b"));
+}
+
+#[test]
+fn a_disk_that_is_only_attached_for_one_job_keeps_its_archive() {
+    for weekly_options in ["", "--keep-weekly 4"] {
+        let site = Site::new("files usb 2; for n in 1 2 3; do back_up etc --name site; done");
+        site.ok(&format!("back_up etc usb --name site {weekly_options}; mv usb away"));
+        site.ok("for n in 1 2 3; do back_up etc --name site; done");
+        assert_eq!(site.number("copies usb/usb1"), 1, "{weekly_options}");
+    }
+}
+
+/// The receipts get the times of three weeks. The weekly job runs on every seventh day.
+#[test]
+fn an_audit_gives_each_job_its_own_schedule() {
+    if !program("an_audit_gives_each_job_its_own_schedule", "jq") {
+        return;
+    }
+    let site = Site::new(
+        r#"for day in $(seq 10 25); do
+            back_up etc --keep-within 99d $( ((day % 7 == 3)) || echo --exclude etc1 )
+            receipt=$(ls b/*.json | tail -n 1)
+            jq ".created = \"2030-01-${day}T02:00:00Z\"" $receipt > edited; cat edited > $receipt
+        done"#,
+    );
+    let findings = |day: u32| site.0.run(&format!("veritar audit b --at 2030-01-{day}T08:00:00Z")).1;
+    assert!(!findings(26).contains("audit/too-old"), "{}", findings(26));
+    assert_eq!(findings(31).matches("audit/too-old").count(), 1, "{}", findings(31));
+}
+
+#[test]
 fn a_narrower_scope_keeps_the_last_wider_archive_until_it_is_accepted() {
     let jobs = [
         ("back_up etc --name site", "back_up etc --name site --exclude media"),
         ("back_up etc/media etc/etc1 --name site", "back_up etc/etc1 --name site"),
-        ("tar_job", "tar_job --exclude media"),
+        ("tar_job etc", "tar_job --exclude media etc"),
+        ("tar_job etc", "tar_job etc/etc1"),
     ];
     let tar_job = "tar_job() { veritar backup command --name site --to b --unencrypted --suffix tar --keep-last 2 -- \
-        tar -c \"$@\" etc 2>&1; }";
+        tar -c \"$@\" 2>&1; }";
     for (wide, narrow) in jobs {
         let site = Site::new("files etc/media 60");
         let output = site.ok(&format!("{tar_job}; {wide}; {wide}; {narrow}; {narrow}; {narrow}"));

@@ -48,7 +48,7 @@ impl Directory {
         let mut receipt = Receipt::new("command", Timestamp::from_second(run.time).unwrap());
         (receipt.archive, receipt.family, receipt.scope) = (name.clone(), SERIES.to_owned(), run.scope);
         let series = join_series(&mut receipt, None, &self.history, Path::new("backups"));
-        join_job(&mut receipt, &series, disk, Path::new("backups"));
+        join_job(&mut receipt, &series, &run.policy, disk, Path::new("backups"));
 
         receipt.verdict = Overall::Pass;
         let mut is_comparable = true;

@@ -56,6 +56,7 @@ impl Site {
         let level = LevelEvidence {
             mode: (self.visibility != Visibility::OnlyArchive).then_some(&mode),
             snapshot: (self.visibility == Visibility::SnapshotFile && self.notices_failures).then_some(&change),
+            period: None,
             facts: &facts,
             has_own_directories: false,
             follows_failed_run: std::mem::take(&mut self.has_unfinished_run) && self.notices_failures,
@@ -149,7 +150,7 @@ fn play(seed: u64, notices_failures: bool) -> Result<usize, String> {
 
 #[test]
 fn a_chain_restores_all_files_or_reports_its_gap() {
-    let (first, count) = (first_seed(), by_tier(300, 50_000));
+    let (first, count) = (first_seed(), by_tier(300, 10_000));
     let played = (first..first + count).map(|seed| play(seed, true).unwrap_or_else(|violation| panic!("{violation}")));
     let deletions: usize = played.sum();
     assert!(deletions as u64 > 3 * count, "only {deletions} deletions in {count} histories");

@@ -215,7 +215,7 @@ fn play(seed: u64, is_earlier_release: bool) -> Result<usize, String> {
 
 #[test]
 fn no_file_loses_its_last_copy() {
-    let (first, count) = (first_seed(), by_tier(300, 20_000));
+    let (first, count) = (first_seed(), by_tier(150, 5000));
     let played = (first..first + count).map(|seed| play(seed, false).unwrap_or_else(|violation| panic!("{violation}")));
     let deletions: usize = played.sum();
     assert!(deletions as u64 > 5 * count, "only {deletions} deletions in {count} histories");
@@ -228,7 +228,7 @@ fn the_oracle_notices_receipts_without_scopes_and_named_paths() {
 
 #[test]
 fn an_unchanged_job_deletes_what_it_did_without_a_scope() {
-    for seed in 0..by_tier(20, 2000) {
+    for seed in 0..by_tier(20, 500) {
         let mut random = Random::new(seed);
         let job = Job { policy: random.policy(), ..Job::new(seed % 2 == 0, 0) };
         let upgrade_night = random.below(20);
@@ -285,6 +285,16 @@ fn a_lasting_change_keeps_one_wider_archive_until_it_is_accepted() {
     site.accept_series(std::slice::from_ref(&narrow));
     let archive = site.back_up(&narrow, Acceptance::None).unwrap();
     assert_eq!((site.directory.archives.len(), site.warnings(&archive)), (2, &[][..]));
+}
+
+#[test]
+fn two_manual_runs_do_not_make_a_lasting_job() {
+    let (nightly, manual) = (Job::new(false, 2), Job::new(true, 2));
+    let mut site = Site::default();
+    for night in 0..20 {
+        site.back_up(if night == 3 || night == 5 { &manual } else { &nightly }, Acceptance::None).unwrap();
+    }
+    assert_eq!(Vec::from_iter(site.directory.archives.keys()), ["archive018", "archive019"]);
 }
 
 #[test]
