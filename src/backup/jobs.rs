@@ -23,7 +23,7 @@ pub fn join_job(
     directory: &Path,
 ) {
     let jobs = Jobs::of(series.receipts.iter());
-    receipt.job = receipt.scope.as_ref().map(|scope| jobs.next(scope, &policy.describe(), receipt.created, disk));
+    receipt.job = jobs.next(receipt, &policy.describe(), disk);
 
     let is_first_run = !jobs.last_backups().iter().any(|last| last.is_of_job(receipt));
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));

@@ -197,10 +197,15 @@ impl<'r> Jobs<'r> {
         self.heir(receipt).is_some_and(|heir| !heir.covers(receipt))
     }
 
-    /// Returns the job of the next backup, which has this `scope` and retention `policy`, and begins at `now`.
-    pub fn next(&self, scope: &Scope, policy: &str, now: Timestamp, disk: &dyn Fn(&[u8]) -> PathPresence) -> Job {
+    /// Returns the job of the `next` backup, which has this retention `policy`. It has none without a scope.
+    pub fn next(&self, next: &Receipt, policy: &str, disk: &dyn Fn(&[u8]) -> PathPresence) -> Option<Job> {
+        let (scope, now) = (next.scope.as_ref()?, next.created);
         let scopes = || self.last.iter().filter_map(|last| Some((*last, last.scope.as_ref()?, last.job.as_ref()?)));
         let continued = scopes().filter(|(last, earlier, job)| {
+            // A job that has moved may have its data in another place. The baseline shows what has not moved.
+            if next.is_from_other_machine(last) {
+                return scope.has_same_options(earlier);
+            }
             // Other paths together with other options come from another command line.
             (job.policy == policy || scope.distance(earlier) == 0) && is_unchanged(earlier, last.created, scope, disk)
         });
@@ -212,16 +217,16 @@ impl<'r> Jobs<'r> {
         if let Some((last, _, job)) = continued.min_by_key(difference) {
             let mut job = Job { policy: policy.to_owned(), ..job.after(now.duration_since(last.created)) };
             job.has_returned |= self.last.first().is_some_and(|newest| !newest.is_of_job(last));
-            return job;
+            return Some(job);
         }
 
         let digest = |text: String| blake3::hash(text.as_bytes()).to_hex().chars().take(ID_DIGITS).collect::<String>();
-        let mut id = digest(scope.identity());
-        // A job keeps its identifier when it gains paths, so its first scope can come back as another job.
+        let mut id = digest(scope.describe_options());
+        // The paths are not part of the identifier, so that a job is still the same after its series was joined.
         while scopes().any(|(.., job)| job.id == id) {
             id = digest(id);
         }
-        let mut next = Job { id, started: now, runs: 1, policy: policy.to_owned(), ..Job::default() };
+        let mut first = Job { id, started: now, runs: 1, policy: policy.to_owned(), ..Job::default() };
 
         // If this run is an edited job, it is the one that was due.
         let is_early = |last: &Receipt, job: &Job| {
@@ -229,16 +234,16 @@ impl<'r> Jobs<'r> {
         };
         let followed = scopes().min_by_key(|(last, earlier, job)| (is_early(last, job), scope.distance(earlier)));
         if let Some((_, earlier, job)) = followed {
-            next.is_narrowed = !scope.covers(earlier);
+            first.is_narrowed = !scope.covers(earlier);
             // A job that has run again since it was followed has not been replaced.
             let is_replaced = |(last, _, other): &(&Receipt, &Scope, &Job)| {
                 job.follows.contains(&other.id) && last.created <= job.started
             };
-            next.follows =
+            first.follows =
                 scopes().filter(is_replaced).take(MAX_FOLLOWED - 1).map(|(.., job)| job.id.clone()).collect();
-            next.follows.push(job.id.clone());
+            first.follows.push(job.id.clone());
         }
-        next
+        Some(first)
     }
 }
 

@@ -94,9 +94,9 @@ impl Scope {
         omissions.join(", ")
     }
 
-    /// Returns a text that is equal for scopes that differ only in dates.
-    pub(super) fn identity(&self) -> String {
-        serde_json::json!([self.stable_paths(), self.exclusions, self.one_file_system]).to_string()
+    /// Returns a text that is equal for scopes with [the same options](Self::has_same_options).
+    pub(super) fn describe_options(&self) -> String {
+        serde_json::json!([self.exclusions, self.one_file_system]).to_string()
     }
 
     fn paths(&self) -> impl Iterator<Item = Vec<u8>> {
@@ -152,7 +152,7 @@ mod tests {
     fn dates_and_spellings_are_no_change() {
         let monday = scope(&["/dumps/2026/12/21", "/shop-2026-12-21.sql"], &["./log-20261221/", "tmp.Zq81xk"]);
         let tuesday = scope(&["/dumps/2026/12/22", "/shop-2026-12-22.sql"], &["log-20261222", "tmp.a0PPbc"]);
-        assert_eq!(monday.identity(), tuesday.identity());
+        assert_eq!(monday.distance(&tuesday), 0);
         assert!(tuesday.covers(&monday));
         assert!(!scope(&["/tenant_1"], &[]).covers(&scope(&["/tenant_2"], &[])));
     }
