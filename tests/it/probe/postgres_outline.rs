@@ -1,6 +1,6 @@
 //! The outline of a PostgreSQL dump. The tests of rehearsals also compare it with real servers.
 
-use veritar_probe::{DumpOutline, OutlineReader};
+use veritar_probe::{Adjustment, DumpOutline, OutlineReader};
 
 /// Reads a dump in one piece and byte by byte, which must give the same outline.
 fn outline(dump: &str) -> DumpOutline {
@@ -80,6 +80,8 @@ fn only_drops_before_the_first_object_are_initial() {
     let omitted = outline(dump)
         .adjustments
         .into_iter()
+        // The semicolon with which the reader completes a last statement is not part of the dump.
+        .filter(|(_, adjustment)| !matches!(adjustment, Adjustment::Empty))
         .map(|(position, _)| &dump[position.start as usize..position.end as usize]);
     assert_eq!(omitted.collect::<Vec<_>>(), ["ALTER TABLE ONLY a DROP CONSTRAINT c;", "DROP TABLE a;"]);
 }
