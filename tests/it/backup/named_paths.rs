@@ -59,7 +59,7 @@ fn a_named_file_is_protected_from_the_first_night_after_an_upgrade() {
         "seq 99 > vault; back_up etc vault
         jq 'del(.scope, .job, .baseline.items.vault)' b/*.json > edited; cat edited > b/*.json",
     );
-    site.ok(": > vault; back_up etc vault; back_up etc vault");
+    assert!(site.ok(": > vault; back_up etc vault; back_up etc vault").contains("loss/file"));
     assert_eq!(site.number("copies vault"), 1);
 }
 

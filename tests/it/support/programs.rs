@@ -60,6 +60,7 @@ const HELPERS: &[(&str, &[&str])] = &[
     ("duplicity", &["gpg"]),
     ("groff", &["grotty", "troff"]),
     ("podman", &["conmon", "crun", "iptables", "newgidmap", "newuidmap", "runc"]),
+    ("valgrind", &["valgrind.bin"]),
 ];
 
 /// Programs that `.ci/run` does not install. Tests that need one are skipped in CI if it is missing.

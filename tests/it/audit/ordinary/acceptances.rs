@@ -13,13 +13,13 @@ fn the_printed_option_covers_one_loss_of_one_series() {
     );
     let run = |script: &str| shell.ok(&format!("{NIGHT}{script}"));
     let codes =
-        |option: &str| run(&format!("{AUDIT} {option} | grep -oE '\\[loss/[a-z-]+' | cut -c7- | xargs || true"));
+        |option: &str| run(&format!("{AUDIT} {option} | grep -oE '\\[loss/[a-z-]+' | cut -c2- | xargs || true"));
 
     run("night 1; mv shop/uploads away; night 2");
     let report = run(AUDIT);
     let option = report.split('`').find(|quoted| quoted.starts_with("--accept-loss")).unwrap();
     assert_eq!(codes(option), "\n");
-    assert_eq!(codes("--accept-loss uploads"), "broad-acceptance\n");
+    assert_eq!(codes("--accept-loss uploads"), "loss/broad-acceptance\n");
 
     run("night 3");
     assert_eq!(codes("--accept-loss uploads"), "\n");
@@ -28,9 +28,9 @@ fn the_printed_option_covers_one_loss_of_one_series() {
     assert_eq!(codes(option), "\n");
 
     run("mv wiki/uploads wiki-uploads; rm b/wiki-*2.tar; night 3; night 4");
-    assert_eq!(codes(option), "directory\n");
-    assert_eq!(codes("--accept-loss uploads"), "broad-acceptance broad-acceptance\n");
+    assert_eq!(codes(option), "loss/directory\n");
+    assert_eq!(codes("--accept-loss uploads"), "loss/broad-acceptance loss/broad-acceptance\n");
 
     run("mv wiki-uploads wiki/uploads; mv away shop/uploads; night 3; rm -r shop/uploads; night 4");
-    assert_eq!(codes(option), "directory\n");
+    assert_eq!(codes(option), "loss/directory\n");
 }
