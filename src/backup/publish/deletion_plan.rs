@@ -382,7 +382,14 @@ impl<'a> WitnessConditions<'a> {
             return true;
         }
         let is_by_heir = self.jobs.heir(old).is_some_and(|heir| heir.is_of_job(newer));
-        is_by_heir && (newer.covers(old) || self.decisions.acceptance_of(old).is_some())
+        // A narrower heir may have forgotten a loss while the wider job still ran. Both the last copy and the receipt
+        // that names it must then stay.
+        let own_last = self.jobs.last_backups().iter().find(|last| last.is_of_job(old));
+        let guards_loss = own_last.is_some_and(|last| {
+            let mut losses = last.protected_losses().filter(|loss| loss.is_always_protected());
+            losses.any(|loss| loss.last.archive == old.archive || last.archive == old.archive)
+        });
+        is_by_heir && (newer.covers(old) || (self.decisions.acceptance_of(old).is_some() && !guards_loss))
     }
 
     /// Returns whether `old` is the last backup of a joined series, and `newer` knows nothing about its contents.

@@ -221,6 +221,12 @@ fn no_file_loses_its_last_copy() {
     assert!(deletions as u64 > 5 * count, "only {deletions} deletions in {count} histories");
 }
 
+/// A path is emptied on the night of a narrower backup, the change is accepted, and the wider job runs once more.
+#[test]
+fn an_ended_job_keeps_the_last_copy_that_its_heir_has_forgotten() {
+    play(1_886_006_365_126_973, false).unwrap();
+}
+
 #[test]
 fn the_oracle_notices_receipts_without_scopes_and_named_paths() {
     assert!((0..20).any(|seed| play(seed, true).is_err()));
