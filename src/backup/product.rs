@@ -108,7 +108,7 @@ pub struct Inspection {
     /// The suffix that replaces `tar` in the file name, for products that can write other formats. An empty string
     /// means no suffix.
     pub suffix: Option<String>,
-    /// What the user has asked the backup to include and to leave out, for products that have such options.
+    /// The paths and exclusions that the user has given, for products that have such options.
     pub scope: Option<Scope>,
     /// The paths in the archive that the user has named.
     pub named_paths: Vec<Vec<u8>>,

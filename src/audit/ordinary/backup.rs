@@ -39,7 +39,7 @@ pub(crate) struct Backup {
     pub(crate) machine: Option<String>,
     /// The position of the backup that an incremental backup builds on.
     pub(crate) predecessor: Option<usize>,
-    /// What `veritar backup` has found out about its chain.
+    /// The place of the backup in its chain, according to its receipt.
     pub(crate) chain: Option<ChainPosition>,
     newest_member: Option<Timestamp>,
 }

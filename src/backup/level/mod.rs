@@ -30,10 +30,10 @@ pub struct SnapshotChange {
     pub after: String,
 }
 
-/// What one run shows about the level of its archive.
+/// The evidence from one run that decides whether its archive is full or incremental.
 #[derive(Debug, Clone, Copy)]
 pub struct LevelEvidence<'a> {
-    /// What the command says.
+    /// The incremental mode in the options of the command, if it has one.
     pub mode: Option<&'a IncrementalMode>,
     /// The snapshot file before and after the run, if tar has written it on this machine.
     pub snapshot: Option<&'a SnapshotChange>,
@@ -148,7 +148,7 @@ fn begins_after(previous: &Receipt, (start, now): (Timestamp, Timestamp), follow
     start.duration_since(end) > if follows_failed_run { PROMPT_TOUCH } else { usual_delay }
 }
 
-/// What a backup builds on, if it is incremental.
+/// The earlier archives that an incremental backup builds on.
 #[derive(Default)]
 struct Predecessor {
     archives: Vec<String>,

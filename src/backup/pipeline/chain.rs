@@ -17,7 +17,7 @@ const MAX_USUAL_CHAIN: SignedDuration = SignedDuration::from_hours(35 * 24);
 /// The advice for a job that needs a new chain.
 const START_CHAIN: &str = "delete tar's snapshot file, or run the backup once without --newer";
 
-/// What is known before the command runs.
+/// The state of an incremental job before its command runs.
 pub(super) struct ChainWatch {
     mode: Option<IncrementalMode>,
     snapshot: Option<SnapshotFile>,

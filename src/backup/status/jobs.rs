@@ -37,7 +37,7 @@ pub(super) struct JobStatus {
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub(super) struct WiderArchive {
     pub(super) archive: String,
-    /// What the newer archives leave out.
+    /// The paths and patterns that the newer archives leave out.
     pub(super) omissions: String,
 }
 

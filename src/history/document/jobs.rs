@@ -79,7 +79,7 @@ impl Job {
     }
 }
 
-/// What the disk shows about a path.
+/// Says whether a path exists on this machine, and since when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PathPresence {
     /// The path does not exist.

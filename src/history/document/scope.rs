@@ -13,7 +13,7 @@ use crate::text_or_bytes::TextOrBytes;
 /// A description names at most this many differences between two scopes.
 const MAX_DESCRIBED: usize = 3;
 
-/// What a backup was asked to include and to leave out.
+/// The paths and exclusions that the user has given to a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Scope {

@@ -47,7 +47,7 @@ pub struct InnerSnapshotArchive {
     pub bytes: u64,
     /// Whether it is an increment, and no other member is a full backup of the same directory.
     pub lacks_full_backup: bool,
-    /// What the member contains.
+    /// The signs of the snapshot file inside the member.
     pub content: SnapshotArchive,
 }
 
