@@ -19,14 +19,14 @@ use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
 use crate::facts::packaging;
-use crate::grading::Grading;
+use crate::grading::{Grading, relevant_rule_findings};
+use crate::options::VerifyOptions;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
 use crate::result::{Contents, Verification};
 use crate::settle::ReadOutcome;
 use crate::split::{SplitArchive, put_missing_parts_first};
-use crate::verification::VerifyOptions;
 use crate::verifier::Verified;
 
 /// An archive that was read, but has no verdict yet.
@@ -143,8 +143,7 @@ impl ReadArchive {
             parts: parts.map(|part| part.name().to_owned()).collect(),
         };
 
-        #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
-        let mut outcome = Outcome {
+        let outcome = Outcome {
             source: read.archive,
             verdict: Verdict::of(&findings, options.fail_on_warning),
             bytes: read.bytes,
@@ -163,12 +162,6 @@ impl ReadArchive {
             coverage: evaluation.coverage,
             findings,
         };
-        #[cfg(feature = "parity")]
-        if let Some(location) = self.location.filter(|_| self.split.is_none()) {
-            crate::recovery::add_finding(&mut outcome, &location, &self.records, &self.directories, options);
-        }
-        #[cfg(not(feature = "parity"))]
-        drop((self.location, self.records, self.directories));
         Verification { outcome, contents, facts: Facts { losses, harmless, other_databases, ..structure } }
     }
 
@@ -213,7 +206,7 @@ impl ReadArchive {
                 .for_each(|finding| verified.purposes.excuse(finding, rules.newest_member));
         }
         if self.is_for_extraction {
-            findings.extend(crate::extract::relevant_rule_findings(rules));
+            findings.extend(relevant_rule_findings(rules));
             return findings;
         }
         findings.append(&mut rules.findings);

@@ -11,8 +11,8 @@ use veritar_rule::Evaluation;
 
 use crate::census::MemberCensus;
 use crate::content::MemberResult;
+use crate::options::VerifyOptions;
 use crate::outcome::MemberCounts;
-use crate::verification::VerifyOptions;
 
 /// The absent files are counted for at most this many inner archives.
 const MAX_INNER_ARCHIVES: usize = 1000;

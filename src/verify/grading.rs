@@ -1,11 +1,13 @@
 //! Decides the final severity of every finding.
 //!
 //! A finding starts with the severity of its code or rule. The user's settings replace that, and the circumstances of
-//! the verification may then lower it to `Info`. No finding is ever removed.
+//! the verification may then lower it to `Info`. A verification never removes a finding. An extraction leaves out
+//! those that do not concern it.
 
-use veritar_core::Finding;
-use veritar_core::code::{self, Code, Severity};
+use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::{Area, Finding};
 use veritar_envelope::Format;
+use veritar_rule::Evaluation;
 
 use crate::relaxed::RelaxedChecks;
 
@@ -55,4 +57,26 @@ impl Grading {
             code == &code::TAR_ZEROS_AT_END && self.allows_zeros_at_end
         }
     }
+}
+
+/// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
+pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
+    // A missing end marker and trailing data can mean that members are lost, so these errors remain.
+    let is_about_container = |finding: &Finding| finding.code == &code::RULE_TAR_POLICY;
+    let (about_container, mut about_content): (Vec<_>, Vec<_>) = rules.findings.drain(..).partition(is_about_container);
+    about_content.retain(|finding| !Area::of(finding.code).is_irrelevant_to_extraction());
+    about_content.append(&mut rules.content_findings);
+
+    about_container.into_iter().chain(about_content.into_iter().map(|mut finding| {
+        let is_damage = finding.code.on_error == OnError::Fail;
+        let is_unread = !is_damage && Area::of(finding.code).is_unread_if_inconclusive();
+        if finding.severity != Severity::Error || is_unread {
+            return finding.with_severity(Severity::Info);
+        }
+        if is_damage {
+            let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
+            finding.fix = Some(fix.to_owned());
+        }
+        finding.with_severity(Severity::Warning)
+    }))
 }

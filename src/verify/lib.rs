@@ -64,6 +64,7 @@ mod deep_search;
 mod directory;
 mod directory_diff;
 pub mod document;
+mod entry_points;
 mod error;
 mod extract;
 mod facts;
@@ -119,6 +120,7 @@ pub use directory_diff::{
     AbsentFiles, Alignment, ArchivedMembers, BackupStart, DirectoryCounts, DirectoryDiff, DirectoryError,
     DirectoryOptions, FileDifference, FileState, NamedTime, StartClues, StartSource, TimeRange, compare_directory,
 };
+pub use entry_points::{verify, verify_inside, verify_with_digests, verify_with_facts};
 pub use error::{Damaged, Error};
 pub use extract::{ArchiveInput, ExtractError, ExtractOptions, Extraction, extract, extract_into, staging_for};
 #[cfg(feature = "parity")]
@@ -126,7 +128,7 @@ pub use extract::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salv
 pub use member_content::{Member, read_members};
 pub use members::{MemberDigest, MemberDigester, member_digests};
 pub use nested::{OuterArchive, OuterArchives, share_protection};
-pub use options::{Progress, ReadOptions};
+pub use options::{Progress, ReadOptions, VerifyOptions};
 pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 #[cfg(feature = "parity")]
 pub use parity::{ParityLayout, Percent, write_parity};
@@ -151,7 +153,6 @@ pub use split::{
 };
 pub use survey::{ClusterObjects, Overview, SizedPath, SurveyRequest};
 pub use unchanged::WithUnchanged;
-pub use verification::{VerifyOptions, verify, verify_inside, verify_with_digests, verify_with_facts};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the
 // crates that define them.

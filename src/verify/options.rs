@@ -1,4 +1,4 @@
-//! Defines the options for reading an archive, and the counters that report the progress.
+//! Defines the options for reading and verifying an archive, and the counters that report the progress.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -6,8 +6,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use veritar_core::Limits;
 use veritar_envelope::TrustPolicy;
+use veritar_rule::{RuleSelection, RuleSet, built_in_rules};
 
+use crate::compare::members::PathFilter;
 use crate::digest::{ArchiveDigests, HashAlgorithms};
+use crate::severity_overrides::SeverityOverrides;
 
 /// The options for reading an archive. By default, SHA-256 digests are computed, all processors are used, and the
 /// time comes from the system clock.
@@ -60,6 +63,40 @@ impl ReadOptions {
     #[must_use]
     pub fn effective_restore_time(&self) -> Option<i64> {
         self.restore_time.or(self.now)
+    }
+}
+
+/// The options for verifying an archive. By default, the built-in rule sets are used to recognise the product.
+#[derive(Debug, Clone)]
+pub struct VerifyOptions {
+    /// The options for reading the archive.
+    pub read: ReadOptions,
+    /// The rule sets that the archive can be checked against.
+    pub rules: Vec<Arc<RuleSet>>,
+    /// Whether all rule sets apply, or the one that recognises the archive.
+    pub selection: RuleSelection,
+    /// Whether warnings fail the archive.
+    pub fail_on_warning: bool,
+    /// Severities that replace those of codes and rules.
+    pub severities: SeverityOverrides,
+    /// The size of the previous backup, for rules that compare with it.
+    pub previous_bytes: Option<u64>,
+    /// Selects the members whose content is checked. Databases, dumps and archives among them are checked even if no
+    /// rule set describes them.
+    pub judged_content: PathFilter,
+}
+
+impl Default for VerifyOptions {
+    fn default() -> Self {
+        Self {
+            read: ReadOptions::default(),
+            rules: built_in_rules().to_vec(),
+            selection: RuleSelection::Auto,
+            fail_on_warning: false,
+            severities: SeverityOverrides::default(),
+            previous_bytes: None,
+            judged_content: PathFilter::default(),
+        }
     }
 }
 

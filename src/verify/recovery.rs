@@ -12,11 +12,11 @@ use veritar_envelope::Integrity;
 use veritar_io::{ArchivePath, ReadAt};
 
 use crate::compare::Record;
+use crate::options::VerifyOptions;
 use crate::outcome::Outcome;
 use crate::parity::{Parity, ParityAssessment, ParityError};
 use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
-use crate::verification::VerifyOptions;
 
 /// Up to this size, the repair is tried in memory to find out whether the PAR2 files are stale. For a larger archive,
 /// the message just warns that they may be.

@@ -4,7 +4,7 @@ use veritar_core::code::{Code, Severity};
 use veritar_core::{Finding, escaped};
 use veritar_rule::{AppliedRuleSet, RuleSelection, find_built_in, is_known_product};
 
-use crate::verification::VerifyOptions;
+use crate::options::VerifyOptions;
 
 /// Collects the severities that the user's settings lower.
 pub(crate) struct RelaxedChecks<'a> {

@@ -20,10 +20,9 @@ use crate::compare::Record;
 use crate::content::ContentCheck;
 use crate::digest::{ArchiveHasher, hash_source};
 use crate::error::Error;
-use crate::options::ReadOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::records;
 use crate::settle::ComparedRecords;
-use crate::verification::VerifyOptions;
 
 /// Maximum size of a `backup_manifest`. A database cluster with a million files has 200 MiB.
 const MANIFEST_BYTES: u64 = 1 << 30;

@@ -11,112 +11,31 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Location, SecretProvider};
-use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, built_in_rules, single_file_rules};
+use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, single_file_rules};
 
 use crate::archive::Archive;
 use crate::backup_manifest::BackupManifest;
-use crate::compare::members::PathFilter;
 use crate::conclusion::ReadArchive;
 use crate::content::ContentCheck;
 use crate::directory::PackedDirectory;
 use crate::error::Error;
-use crate::members::MemberDigest;
-use crate::nested::{OuterArchive, OuterArchives, share_protection};
-use crate::options::ReadOptions;
+use crate::options::VerifyOptions;
 use crate::outcome::{Outcome, Verdict};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
 use crate::result::Verification;
-use crate::severity_overrides::SeverityOverrides;
 use crate::sidecars::add_members;
 use crate::survey::Survey;
 use crate::verifier::{Verified, Verifier};
 
-/// The options for verifying an archive. By default, the built-in rule sets are used to recognise the product.
-#[derive(Debug, Clone)]
-pub struct VerifyOptions {
-    /// The options for reading the archive.
-    pub read: ReadOptions,
-    /// The rule sets that the archive can be checked against.
-    pub rules: Vec<Arc<RuleSet>>,
-    /// Whether all rule sets apply, or the one that recognises the archive.
-    pub selection: RuleSelection,
-    /// Whether warnings fail the archive.
-    pub fail_on_warning: bool,
-    /// Severities that replace those of codes and rules.
-    pub severities: SeverityOverrides,
-    /// The size of the previous backup, for rules that compare with it.
-    pub previous_bytes: Option<u64>,
-    /// Selects the members whose content is checked. Databases, dumps and archives among them are checked even if no
-    /// rule set describes them.
-    pub judged_content: PathFilter,
-}
-
-impl Default for VerifyOptions {
-    fn default() -> Self {
-        Self {
-            read: ReadOptions::default(),
-            rules: built_in_rules().to_vec(),
-            selection: RuleSelection::Auto,
-            fail_on_warning: false,
-            severities: SeverityOverrides::default(),
-            previous_bytes: None,
-            judged_content: PathFilter::default(),
-        }
-    }
-}
-
-/// Verifies `archive`. This reads every byte, checks every layer, and checks the members against the rules.
-///
-/// ```
-/// use veritar::{KnownSecrets, Secret, Verdict, VerifyOptions};
-/// # std::env::set_current_dir("../..")?;
-///
-/// let passphrase = std::fs::read("corpus/passphrase")?.trim_ascii_end().to_vec();
-/// let mut secrets = KnownSecrets { passphrases: vec![Secret::new(passphrase)], ..KnownSecrets::default() };
-/// let outcome = veritar::verify("corpus/kept/ucp-mke-3.4.5.tar.gpg", &VerifyOptions::default(), &mut secrets)?;
-/// for finding in &outcome.findings {
-///     println!("{}: {}", finding.code.id, finding.message);
-/// }
-/// assert_eq!(outcome.verdict, Verdict::Pass);
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
-///
-/// # Errors
-/// Fails if the archive cannot be read at all. Damage is reported in the [`Outcome`] instead.
-pub fn verify(
-    archive: impl Into<Archive>,
-    options: &VerifyOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Outcome, Error> {
-    verify_with_facts(archive, options, secrets).map(Verification::into_outcome)
-}
-
-/// Like [`verify()`], but also returns what reports and comparisons with other backups need.
-///
-/// # Errors
-/// Fails if the archive cannot be read at all.
-pub fn verify_with_facts(
-    archive: impl Into<Archive>,
+/// Verifies `archive`, but does not say whether PAR2 files can repair it. That advice tries a repair, so the code that
+/// reads or repairs archives must not depend on it.
+pub(crate) fn verify_without_advice(
+    archive: Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Verification, Error> {
-    Ok(read_with_sidecars(archive.into(), options, secrets, MemberDigests::Discard)?.conclude(options))
-}
-
-/// Like [`verify()`], but also returns the [`hashes`](ReadOptions::hashes) of all members, without reading the archive
-/// twice. The list is empty if the content may be forged.
-///
-/// # Errors
-/// Fails if the archive cannot be read at all.
-pub fn verify_with_digests(
-    archive: impl Into<Archive>,
-    options: &VerifyOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<(Outcome, Vec<MemberDigest>), Error> {
-    let mut read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Keep)?;
-    let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
-    Ok((read.conclude(options).into_outcome(), members.unwrap_or_default()))
+    Ok(read_with_sidecars(archive, options, secrets, MemberDigests::Discard)?.conclude(options))
 }
 
 /// Says whether a verification keeps a list of all members and their digests.
@@ -127,7 +46,7 @@ pub(crate) enum MemberDigests {
 }
 
 /// Reads an archive and its sidecar files, or a directory that is one backup.
-fn read_with_sidecars(
+pub(crate) fn read_with_sidecars(
     archive: Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
@@ -284,77 +203,6 @@ fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSe
         }
         rules => (rules.to_vec(), options.selection),
     }
-}
-
-/// Verifies an archive that is nested in `archive`. `inside` lists the member to open at each level of nesting.
-///
-/// Only the innermost archive is checked against the rules. Returns the outcomes, outermost first, up to the first
-/// archive that could not be read or trusted.
-///
-/// # Errors
-/// Fails if one of the archives cannot be read at all.
-pub fn verify_inside(
-    archive: Archive,
-    inside: &[Vec<u8>],
-    options: &VerifyOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Vec<Verification>, Error> {
-    let survey = archive.survey.clone();
-    read_inside(archive, inside, options, secrets, |innermost, secrets| {
-        read_with_sidecars(innermost.surveyed(survey), options, secrets, MemberDigests::Discard)
-    })
-}
-
-/// Like [`verify_inside`], but `read` reads the innermost archive.
-pub(crate) fn read_inside(
-    archive: Archive,
-    inside: &[Vec<u8>],
-    options: &VerifyOptions,
-    secrets: &mut dyn SecretProvider,
-    read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<ReadArchive, Error>,
-) -> Result<Vec<Verification>, Error> {
-    let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
-    // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
-    // which leaves `None` for the inner archives.
-    let mut location = archive.location.clone();
-    let mut split = archive.split.clone();
-    let is_outermost_split = !inside.is_empty() && split.is_some();
-    let mut compared_parts = is_outermost_split.then(|| archive.compare_volumes(&options.read)).transpose()?;
-    let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
-    let mut innermost = innermost.map(|archive| read(archive, secrets));
-    // An error in an outer archive is returned first, because it also explains why the inner one ended early.
-    let mut outer = outer.finish()?;
-    if let Some(Ok(innermost)) = &mut innermost {
-        share_protection(&mut outer, &mut innermost.read_outcome);
-    }
-
-    let mut outcomes = Vec::with_capacity(outer.len() + 1);
-    for OuterArchive { file_name, result } in outer {
-        let (mut outcome, content) = result.into_parts();
-        outcome.add_comparisons(compared_parts.take().unwrap_or_default());
-        let is_member_read = content.as_ref().is_some_and(|content| content.is_member_read);
-        // An SQLite log matters only in the archive that directly contains the innermost one. That archive comes last
-        // in the loop, so its value overwrites those of the earlier iterations.
-        if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
-            innermost.has_write_ahead_log = content.has_write_ahead_log;
-        }
-        let verified =
-            content.map(|content| Verified { inventory: content.inventory, has_data: true, ..Verified::default() });
-        let archive = ReadArchive {
-            read_outcome: outcome,
-            verified,
-            file_name,
-            location: location.take(),
-            split: split.take(),
-            ..ReadArchive::default()
-        };
-        outcomes.push(archive.conclude(options));
-        if !is_member_read {
-            return Ok(outcomes);
-        }
-    }
-    outcomes.extend(innermost.transpose()?.map(|innermost| innermost.conclude(options)));
-    Ok(outcomes)
 }
 
 impl Outcome {

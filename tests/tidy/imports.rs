@@ -28,7 +28,11 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
         ],
     ),
     ("rule/", "crate::", &["extraction"]),
-    ("verify/", "crate::", &["document", "digest", "compare", "records", "parity", "error"]),
+    (
+        "verify/",
+        "crate::",
+        &["document", "digest", "compare", "records", "parity", "error", "severity_overrides", "options"],
+    ),
     (
         "backup/",
         "crate::",
@@ -67,6 +71,9 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
     ),
     ("cli/", "crate::cli::", &["terminal", "args", "read", "reports", "commands"]),
 ];
+
+/// The modules of `verify` that build on the reading of archives. Only a later module in this list may import one.
+const ABOVE_THE_READER: [&str; 6] = ["repair", "recovery", "entry_points", "extract", "deep_search", "directory_diff"];
 
 /// Code that must not name a path, although its crate may.
 const FORBIDDEN: &[(&str, &str)] = &[
@@ -135,6 +142,22 @@ fn modules_import_only_earlier_modules() {
     // Proves that the check recognises imports.
     assert!(imports_in("archive/", "crate::")["walk"].contains("tar"));
     assert!(imports_in("cli/", "crate::cli::")["commands"].contains("args"));
+}
+
+/// The modules that read an archive import each other, because an inner archive is verified like an outer one. This
+/// keeps the other modules out of that cycle.
+#[test]
+fn the_reader_imports_nothing_that_builds_on_it() {
+    let imports = imports_in("verify/", "crate::");
+    for (position, upper) in ABOVE_THE_READER.iter().enumerate() {
+        assert!(imports.contains_key(*upper), "verify/{upper} does not exist");
+        for (module, imported) in &imports {
+            let may_import = ABOVE_THE_READER[position..].contains(&module.as_str());
+            assert!(may_import || !imported.contains(*upper), "verify/{module} imports {upper}");
+        }
+    }
+    // Proves that the check recognises imports.
+    assert!(imports["recovery"].contains("repair"));
 }
 
 #[test]

@@ -23,12 +23,12 @@ use super::{ContentCounts, MemberResult, databases};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::error::Error;
-use crate::options::{Progress, ReadOptions};
+use crate::options::{Progress, ReadOptions, VerifyOptions};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::result::Verification;
 use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
-use crate::verification::{MemberDigests, VerifyOptions, read_opened};
+use crate::verification::{MemberDigests, read_opened};
 
 /// A compressed member may expand to this size before its compression ratio is limited. The value is lower than for a
 /// separate archive, because one archive can have many such members.

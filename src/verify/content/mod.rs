@@ -31,8 +31,8 @@ use veritar_probe::{
     database_log_probe,
 };
 
+use crate::options::VerifyOptions;
 use crate::split::is_part_member;
-use crate::verification::VerifyOptions;
 use feed::Feed;
 use inner_archive::{InnerArchive, InnerOptions, not_read};
 use no_backup::ZeroRun;

@@ -3,34 +3,11 @@
 use std::io;
 
 use veritar_archive::{RefusalReason, RefusedMember, UnpackWarning, Unpacked, WarningCount};
-use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Area, Finding, Location, counted, escaped_short, to_u64};
-use veritar_rule::Evaluation;
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Finding, Location, counted, escaped_short, to_u64};
 
 use super::{ExtractOptions, Policy};
 use crate::outcome::{Outcome, Verdict};
-
-/// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
-pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
-    // A missing end marker and trailing data can mean that members are lost, so these errors remain.
-    let is_about_container = |finding: &Finding| finding.code == &code::RULE_TAR_POLICY;
-    let (about_container, mut about_content): (Vec<_>, Vec<_>) = rules.findings.drain(..).partition(is_about_container);
-    about_content.retain(|finding| !Area::of(finding.code).is_irrelevant_to_extraction());
-    about_content.append(&mut rules.content_findings);
-
-    about_container.into_iter().chain(about_content.into_iter().map(|mut finding| {
-        let is_damage = finding.code.on_error == OnError::Fail;
-        let is_unread = !is_damage && Area::of(finding.code).is_unread_if_inconclusive();
-        if finding.severity != Severity::Error || is_unread {
-            return finding.with_severity(Severity::Info);
-        }
-        if is_damage {
-            let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
-            finding.fix = Some(fix.to_owned());
-        }
-        finding.with_severity(Severity::Warning)
-    }))
-}
 
 /// Removes the findings of the parsers that do not apply to an extraction, and updates the verdict.
 pub(super) fn remove_irrelevant(outcome: &mut Outcome) {

@@ -32,17 +32,16 @@ use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 use crate::archive::Archive;
 use crate::compare::members::PathFilter;
 use crate::digest::HashAlgorithms;
+use crate::entry_points::{read_inside, verify};
 use crate::error::Error;
-use crate::options::ReadOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::outcome::{MemberCounts, Outcome, Verdict};
 use crate::result::{Contents, Verification};
 use crate::settle::ComparedRecords;
 use crate::severity_overrides::SeverityOverrides;
-use crate::verification::{VerifyOptions, read_inside, verify};
 use placement::{DamagedFiles, Originals, Placement};
 use sink::{Destination, Tree};
 
-pub(crate) use findings::relevant_rule_findings;
 #[cfg(feature = "parity")]
 pub use salvage::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
 

@@ -12,9 +12,10 @@ use super::{ExtractError, ExtractionJob, Policy};
 use crate::archive::Archive;
 use crate::conclusion::ReadArchive;
 use crate::error::Error;
+use crate::options::VerifyOptions;
 use crate::outcome::MemberCounts;
 use crate::reader::ArchiveReader;
-use crate::verification::{VerifyOptions, new_verifier};
+use crate::verification::new_verifier;
 use crate::verifier::Verifier;
 
 /// The typeflag of the label of a tar, which stands for no file.

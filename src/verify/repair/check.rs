@@ -14,11 +14,11 @@ use crate::archive::Archive;
 use crate::compare::Record;
 use crate::digest::DigestHasher;
 use crate::error::Error;
-use crate::options::ReadOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::reader::walk;
 use crate::result::Verification;
 use crate::settle::ReadOutcome;
-use crate::verification::{VerifyOptions, verify_with_facts};
+use crate::verification::verify_without_advice;
 
 /// These warnings report bytes that belong to no member and no header. They may have overwritten members, or be the
 /// remains of members.
@@ -136,7 +136,7 @@ pub fn errors_in_file(
     let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
     options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
     options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
-    let mut outcome = verify_with_facts(file, &options, secrets)?;
+    let mut outcome = verify_without_advice(file, &options, secrets)?;
     outcome.findings.retain(|finding| finding.severity == Severity::Error);
     Ok(outcome)
 }

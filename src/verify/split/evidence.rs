@@ -15,9 +15,10 @@ use super::ends::{TAR_RECORD_BYTES, ends_with_newline};
 use super::names::{PartName, Style};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
-use crate::options::ReadOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::reader::walk;
-use crate::verification::{VerifyOptions, verify};
+use crate::search::has_archive_suffix;
+use crate::verification::verify_without_advice;
 
 /// The length of the name at the start of a tar header.
 const TAR_NAME_BYTES: usize = 100;
@@ -214,7 +215,7 @@ pub fn are_separate_archives(first: &ArchivePath, second: &ArchivePath) -> bool 
     }
     let Ok(bytes) = second.read_up_to(to_u64(HEAD_BYTES)) else { return false };
     let head = Head { kind: classify(FileName::new(b""), &bytes, ContentOrigin::Found), bytes };
-    if !head.begins_archive() && !second.file_name().is_some_and(crate::has_archive_suffix) {
+    if !head.begins_archive() && !second.file_name().is_some_and(has_archive_suffix) {
         return false;
     }
     let Ok(walked) = walk(without_sidecars(first), SkipAllSink, &without_hashing(), &mut KnownSecrets::default())
@@ -288,7 +289,7 @@ fn without_hashing() -> ReadOptions {
 /// Verifies one file without any secret, to see whether its content has a proper end.
 fn verify_alone(path: &ArchivePath) -> Alone {
     let options = VerifyOptions { read: without_hashing(), ..VerifyOptions::default() };
-    match verify(without_sidecars(path), &options, &mut KnownSecrets::default()) {
+    match verify_without_advice(without_sidecars(path), &options, &mut KnownSecrets::default()) {
         Ok(outcome) => end_shown_by(&outcome.findings),
         Err(_) => Alone::Unknown,
     }

@@ -28,12 +28,12 @@ use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms, Hash
 use crate::error::Error;
 use crate::facts::FactCollector;
 use crate::members::MemberDigest;
+use crate::options::VerifyOptions;
 use crate::outcome::{MemberCounts, Secrets};
 use crate::reader::ArchiveReader;
 use crate::registry::BlobLister;
 use crate::secret_members::SecretMembers;
 use crate::survey::Survey;
-use crate::verification::VerifyOptions;
 use contents::MemberPlace;
 
 /// The results that a [`Verifier`] collected from the members of an archive.

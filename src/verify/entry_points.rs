@@ -1,0 +1,162 @@
+//! Defines the public functions that verify an archive.
+//!
+//! They add one step to `verification.rs`: if the archive is damaged, they say whether its PAR2 files can repair it.
+//! That advice tries a repair, and a repair reads archives. The modules that read archives therefore never import this
+//! one.
+
+use std::sync::Arc;
+
+use veritar_core::SecretProvider;
+
+use crate::archive::Archive;
+use crate::conclusion::ReadArchive;
+use crate::error::Error;
+use crate::members::MemberDigest;
+use crate::nested::{OuterArchive, OuterArchives, share_protection};
+use crate::options::VerifyOptions;
+use crate::outcome::Outcome;
+use crate::result::Verification;
+use crate::verification::{MemberDigests, read_with_sidecars};
+use crate::verifier::Verified;
+
+/// Verifies `archive`. This reads every byte, checks every layer, and checks the members against the rules.
+///
+/// ```
+/// use veritar::{KnownSecrets, Secret, Verdict, VerifyOptions};
+/// # std::env::set_current_dir("../..")?;
+///
+/// let passphrase = std::fs::read("corpus/passphrase")?.trim_ascii_end().to_vec();
+/// let mut secrets = KnownSecrets { passphrases: vec![Secret::new(passphrase)], ..KnownSecrets::default() };
+/// let outcome = veritar::verify("corpus/kept/ucp-mke-3.4.5.tar.gpg", &VerifyOptions::default(), &mut secrets)?;
+/// for finding in &outcome.findings {
+///     println!("{}: {}", finding.code.id, finding.message);
+/// }
+/// assert_eq!(outcome.verdict, Verdict::Pass);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// Fails if the archive cannot be read at all. Damage is reported in the [`Outcome`] instead.
+pub fn verify(
+    archive: impl Into<Archive>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Outcome, Error> {
+    verify_with_facts(archive, options, secrets).map(Verification::into_outcome)
+}
+
+/// Like [`verify()`], but also returns what reports and comparisons with other backups need.
+///
+/// # Errors
+/// Fails if the archive cannot be read at all.
+pub fn verify_with_facts(
+    archive: impl Into<Archive>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Verification, Error> {
+    let read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Discard)?;
+    Ok(conclude_with_advice(read, options))
+}
+
+/// Like [`verify()`], but also returns the [`hashes`](crate::ReadOptions::hashes) of all members, without reading the
+/// archive twice. The list is empty if the content may be forged.
+///
+/// # Errors
+/// Fails if the archive cannot be read at all.
+pub fn verify_with_digests(
+    archive: impl Into<Archive>,
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<(Outcome, Vec<MemberDigest>), Error> {
+    let mut read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Keep)?;
+    let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
+    Ok((conclude_with_advice(read, options).into_outcome(), members.unwrap_or_default()))
+}
+
+/// Verifies an archive that is nested in `archive`. `inside` lists the member to open at each level of nesting.
+///
+/// Only the innermost archive is checked against the rules. Returns the outcomes, outermost first, up to the first
+/// archive that could not be read or trusted.
+///
+/// # Errors
+/// Fails if one of the archives cannot be read at all.
+pub fn verify_inside(
+    archive: Archive,
+    inside: &[Vec<u8>],
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Vec<Verification>, Error> {
+    let survey = archive.survey.clone();
+    read_inside(archive, inside, options, secrets, |innermost, secrets| {
+        read_with_sidecars(innermost.surveyed(survey), options, secrets, MemberDigests::Discard)
+    })
+}
+
+/// Like [`verify_inside`], but `read` reads the innermost archive.
+pub(crate) fn read_inside(
+    archive: Archive,
+    inside: &[Vec<u8>],
+    options: &VerifyOptions,
+    secrets: &mut dyn SecretProvider,
+    read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<ReadArchive, Error>,
+) -> Result<Vec<Verification>, Error> {
+    let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
+    // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
+    // which leaves `None` for the inner archives.
+    let mut location = archive.location.clone();
+    let mut split = archive.split.clone();
+    let is_outermost_split = !inside.is_empty() && split.is_some();
+    let mut compared_parts = is_outermost_split.then(|| archive.compare_volumes(&options.read)).transpose()?;
+    let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
+    let mut innermost = innermost.map(|archive| read(archive, secrets));
+    // An error in an outer archive is returned first, because it also explains why the inner one ended early.
+    let mut outer = outer.finish()?;
+    if let Some(Ok(innermost)) = &mut innermost {
+        share_protection(&mut outer, &mut innermost.read_outcome);
+    }
+
+    let mut outcomes = Vec::with_capacity(outer.len() + 1);
+    for OuterArchive { file_name, result } in outer {
+        let (mut outcome, content) = result.into_parts();
+        outcome.add_comparisons(compared_parts.take().unwrap_or_default());
+        let is_member_read = content.as_ref().is_some_and(|content| content.is_member_read);
+        // An SQLite log matters only in the archive that directly contains the innermost one. That archive comes last
+        // in the loop, so its value overwrites those of the earlier iterations.
+        if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
+            innermost.has_write_ahead_log = content.has_write_ahead_log;
+        }
+        let verified =
+            content.map(|content| Verified { inventory: content.inventory, has_data: true, ..Verified::default() });
+        let archive = ReadArchive {
+            read_outcome: outcome,
+            verified,
+            file_name,
+            location: location.take(),
+            split: split.take(),
+            ..ReadArchive::default()
+        };
+        outcomes.push(conclude_with_advice(archive, options));
+        if !is_member_read {
+            return Ok(outcomes);
+        }
+    }
+    outcomes.extend(innermost.transpose()?.map(|innermost| conclude_with_advice(innermost, options)));
+    Ok(outcomes)
+}
+
+/// Gives `read` its verdict. For a damaged file with PAR2 files, a further finding says whether they can repair it.
+fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verification {
+    let location = read.location.take().filter(|_| read.split.is_none());
+    let records = std::mem::take(&mut read.records);
+    let directories = Arc::clone(&read.directories);
+
+    #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
+    let mut verification = read.conclude(options);
+    #[cfg(feature = "parity")]
+    if let Some(location) = location {
+        crate::recovery::add_finding(&mut verification.outcome, &location, &records, &directories, options);
+    }
+    #[cfg(not(feature = "parity"))]
+    drop((location, records, directories));
+    verification
+}
