@@ -14,6 +14,8 @@
 //!   demand.
 //! - [`escaped`] makes bytes from an archive safe to print, and [`decode_text`] reads text files in the encodings that
 //!   editors produce.
+//! - [`SuffixRole`] and [`DirectoryRole`] say what the name of a file or directory suggests, and functions such as
+//!   [`has_day_date`] recognise the dates in names.
 //! - [`ChecksumLines`] parses checksum files such as `SHA256SUMS`.
 //!
 //! # Example
@@ -46,6 +48,7 @@ mod header_fields;
 mod integer;
 mod limits;
 mod location;
+mod names;
 mod padding;
 mod path;
 mod secret;
@@ -63,6 +66,11 @@ pub use header_fields::{HeaderFields, Region, ToHeaderFields};
 pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_usize};
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
+pub use names::{
+    DirectoryRole, SuffixReader, SuffixRole, directory_role, has_day_date, has_month_date, is_date_number,
+    is_english_month, is_english_weekday, is_year, last_suffix_role, month_names, name_words, split_known_suffix,
+    suffix_role, weekday_names, without_suffixes, year_start,
+};
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider, before_secret};

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use core::net::Ipv4Addr;
 
-use crate::calendar;
+use veritar_core::{SuffixReader, SuffixRole, is_date_number, month_names, weekday_names};
 
 /// A hexadecimal word of this length is an identifier. Without any digit, it needs two more characters.
 const MIN_ID_CHARS: usize = 6;
@@ -95,16 +95,23 @@ fn meaning(word: &str) -> Option<Meaning> {
                 Meaning::Field(FieldKind::TimeWord),
             ),
             ("backup backups archive archives snapshot latest", Meaning::Generic),
-            ("gz xz zst zstd bz bz2 lz lz4 lzo z gpg pgp asc age enc old bak prev", Meaning::LayerSuffix),
-            ("tar tgz tzst txz tbz tbz2", Meaning::TarSuffix),
             ("t h m s st nd rd th", Meaning::Unit),
         ];
         let listed = lists.into_iter().flat_map(|(words, meaning)| words.split(' ').map(move |word| (word, meaning)));
-        let months = calendar::months().map(|(name, number)| (name, Meaning::Field(FieldKind::Month(number))));
-        let weekdays = calendar::weekdays().map(|name| (name, Meaning::Field(FieldKind::TimeWord)));
+        let months = month_names().map(|(name, number)| (name, Meaning::Field(FieldKind::Month(number))));
+        let weekdays = weekday_names().map(|name| (name, Meaning::Field(FieldKind::TimeWord)));
         listed.chain(months).chain(weekdays).collect()
     });
-    MEANINGS.get(&*word.to_lowercase()).copied()
+    let word = word.to_lowercase();
+    MEANINGS.get(word.as_str()).copied().or_else(|| meaning_of_suffix(&word))
+}
+
+fn meaning_of_suffix(suffix: &str) -> Option<Meaning> {
+    match SuffixReader::Series.role(suffix.as_bytes())? {
+        SuffixRole::Tar(_) => Some(Meaning::TarSuffix),
+        SuffixRole::BackupOrSpareCopy | SuffixRole::SpareCopy => Some(Meaning::LayerSuffix),
+        role => role.is_layer().then_some(Meaning::LayerSuffix),
+    }
 }
 
 /// A path as words and fields.
@@ -284,18 +291,7 @@ pub(crate) fn has_date(run: &str) -> bool {
     if pieces(run).all(|piece| is_digits(piece) || piece == "Z" || meaning(piece).is_some()) {
         return true;
     }
-    pieces(run).count() == 2 && pieces(run).any(|piece| is_digits(piece) && is_date(piece))
-}
-
-/// Whether a number can be a date, with or without a time.
-pub(crate) fn is_date(digits: &str) -> bool {
-    let has_month_at = |at: usize| digits.get(at..at + 2).is_some_and(|month| ("01"..="12").contains(&month));
-    match digits.len() {
-        6 => has_month_at(2) && digits < "32" && digits.get(4..) < Some("32"),
-        10 if ("14".."20").contains(&digits) => true,
-        8 | 10 | 12 | 14 => (digits.starts_with("20") && has_month_at(4)) || digits.get(4..6) == Some("20"),
-        _ => false,
-    }
+    pieces(run).count() == 2 && pieces(run).any(|piece| is_digits(piece) && is_date_number(piece))
 }
 
 fn is_hexadecimal_id(run: &str) -> bool {

@@ -28,7 +28,6 @@
 
 mod backup_time;
 mod baseline;
-mod calendar;
 mod census;
 mod fields;
 pub mod document;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use veritar_archive::{Volume, VolumeLog, join_volumes};
-use veritar_core::{Finding, Location, code};
+use veritar_core::{Finding, Location, SuffixRole, code, suffix_role};
 use veritar_envelope::{Format, LayerReport};
 use veritar_io::{ArchivePath, BufferedSource, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file};
 
@@ -395,23 +395,15 @@ impl<P: AsRef<Path>> From<P> for Archive {
 /// Returns a finding if the suffix of the file name does not match the format of the outermost layer.
 pub(crate) fn wrong_suffix(file_name: &str, layers: &[LayerReport]) -> Option<Finding> {
     let suffix = file_name.rsplit_once('.')?.1.to_ascii_lowercase();
-    let expected = match suffix.as_str() {
-        "gz" | "tgz" => Some(Format::Gzip),
-        "gpg" | "pgp" | "asc" => Some(Format::OpenPgp),
-        "age" => Some(Format::Age),
-        "zst" | "tzst" => Some(Format::Zstd),
-        "xz" | "txz" => Some(Format::Xz),
-        "bz2" | "tbz" | "tbz2" => Some(Format::Bzip2),
-        "lz" | "tlz" => Some(Format::Lzip),
-        "lz4" => Some(Format::Lz4),
-        "z" | "taz" => Some(Format::Compress),
+    let expected = match suffix_role(suffix.as_bytes())? {
+        SuffixRole::Layer(format) => Some(format),
         // A plain tar has no layer.
-        "tar" => None,
+        SuffixRole::Tar(layer) => layer,
         // Other suffixes promise no particular format.
         _ => return None,
     };
     let actual = layers.first().map(|layer| layer.format);
-    if expected == actual {
+    if expected == actual.and_then(Format::as_layer) {
         return None;
     }
 

@@ -8,16 +8,12 @@
 use std::io;
 
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Area, Finding, Limits, to_u64};
+use veritar_core::{Area, Finding, LayerFormat, Limits, SuffixRole, last_suffix_role, to_u64, without_suffixes};
 use veritar_io::ArchivePath;
 use veritar_probe::{BackupPart, Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::compare::Comparison;
 use crate::records::{POSTGRES_MANIFEST, has_sidecar_name, is_detached_signature};
-
-/// The suffixes that the archive of a part can end with, including those of compression and encryption.
-const ARCHIVE_SUFFIXES: [&str; 11] =
-    [".tar", ".tgz", ".gz", ".zst", ".lz4", ".xz", ".bz2", ".gpg", ".pgp", ".asc", ".age"];
 
 /// The manifest of a PostgreSQL backup, as it applies to one of the archives of that backup.
 pub struct BackupManifest {
@@ -116,10 +112,7 @@ fn name_prefix(archive: &str) -> &str {
 /// `base.tar.sha256`, even if that file was compressed or signed, as `base.tar.sha256.asc` is.
 fn part_with_name(name: &str, prefix: &str) -> Option<BackupPart> {
     let name = name.strip_prefix(prefix)?;
-    let mut stem = name;
-    while let Some(shorter) = ARCHIVE_SUFFIXES.iter().find_map(|suffix| stem.strip_suffix(suffix)) {
-        stem = shorter;
-    }
+    let stem = without_suffixes(name, |role| role.is_layer() || matches!(role, SuffixRole::Tar(_)));
     let has_archive_suffix = stem != name;
     if has_archive_suffix && !has_sidecar_name(stem) { BackupPart::from_file_name(name) } else { None }
 }
@@ -131,7 +124,7 @@ fn part_with_name(name: &str, prefix: &str) -> Option<BackupPart> {
 pub(crate) fn sibling_names_without_signatures(archive: &ArchivePath) -> io::Result<Vec<String>> {
     let prefix = name_prefix(archive.file_name().unwrap_or_default());
     let is_signature_of_part = |name: &str| {
-        let has_openpgp_suffix = [".asc", ".gpg", ".pgp"].iter().any(|suffix| name.ends_with(suffix));
+        let has_openpgp_suffix = last_suffix_role(name.as_bytes()) == Some(SuffixRole::Layer(LayerFormat::OpenPgp));
         let is_ambiguous = has_openpgp_suffix && part_with_name(name, prefix).is_some();
         is_ambiguous && archive.with_file_name(name).is_some_and(|file| is_detached_signature(&file))
     };
@@ -205,7 +198,7 @@ mod tests {
 
     #[test]
     fn sidecar_files_are_not_parts() {
-        for name in ["1.tar", "1.tgz", "1.tar.gz.gpg", "1.tar.asc", "1.tar.monday.gz"] {
+        for name in ["1.tar", "1.tgz", "1.tar.gz.gpg", "1.tar.asc", "1.tar.monday.gz", "1.tar.lz", "1.tar.Z"] {
             assert_eq!(part_with_name(name, ""), Some(BackupPart::Tablespace("1".to_owned())), "{name}");
         }
         for name in ["1.tar.sha256", "1.tar.sha256.asc", "1.tar.md5.gpg", "1.tar.manifest.json.gz", "1.tar.par2.gpg"] {

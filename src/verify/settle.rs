@@ -9,7 +9,7 @@
 
 use veritar_archive::{WalkSummary, tar};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Depth, ExpectedEncryption, Finding, Location};
+use veritar_core::{Depth, ExpectedEncryption, Finding, Location, SuffixRole, last_suffix_role};
 use veritar_envelope::{Format, LayerReport, discard_untrusted, is_complete};
 use veritar_rule::{ArchiveFacts, EndMarker};
 
@@ -162,8 +162,8 @@ pub(crate) enum RequiredEncryption {
 
 impl RequiredEncryption {
     pub(crate) fn new(expected: ExpectedEncryption, file_name: Option<&str>) -> Self {
-        let suffix = file_name.and_then(|name| name.rsplit_once('.')).map(|(_, suffix)| suffix.to_ascii_lowercase());
-        let is_named_like_encrypted = matches!(suffix.as_deref(), Some("gpg" | "pgp" | "asc" | "age" | "enc"));
+        let role = file_name.and_then(|name| last_suffix_role(name.as_bytes()));
+        let is_named_like_encrypted = role.is_some_and(SuffixRole::is_encryption);
         match expected {
             // No secret was given.
             ExpectedEncryption::Unknown => Self::Optional,

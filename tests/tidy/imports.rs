@@ -13,7 +13,6 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
         "history/",
         "crate::",
         &[
-            "calendar",
             "backup_time",
             "order",
             "text_or_bytes",

@@ -3,7 +3,7 @@
 //! Intact content identifies itself. The name matters when a command has failed and left something else behind, such as
 //! an empty file or an error message.
 
-use veritar_core::base_name;
+use veritar_core::{SuffixReader, SuffixRole, base_name, has_month_date};
 
 /// The content that a name leads a user to expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,11 +37,6 @@ impl ExpectedContent {
     }
 }
 
-const ARCHIVE_SUFFIXES: &[&str] = &["tar", "tgz", "tzst", "txz", "tbz", "tbz2", "tlz", "cpio"];
-const LAYER_SUFFIXES: &[&str] =
-    &["gz", "gpg", "pgp", "enc", "age", "zst", "xz", "bz2", "lz", "lz4", "lzma", "z", "zip", "7z", "rar"];
-const DUMP_SUFFIXES: &[&str] = &["dump", "dmp", "pgdump", "sqlite", "sqlite3"];
-const HINT_SUFFIXES: &[&str] = &["bak", "backup"];
 const DOCUMENT_SUFFIXES: &[&str] = &[
     "docx", "xlsx", "pptx", "odt", "ods", "odp", "epub", "jar", "war", "ear", "apk", "whl", "nupkg", "deb", "rpm",
     "yml", "yaml", "sh", "md", "txt",
@@ -58,9 +53,10 @@ impl<'a> FileName<'a> {
     /// Examines the last part of `path`, which is empty for a stream without a name.
     pub fn new(path: &'a [u8]) -> Self {
         let name = base_name(path);
-        let stem = without_layer_suffixes(name);
+        let unrotated = without_rotation(name);
+        let stem = without_wrapping_suffixes(unrotated);
         // A name is "wrapped" if it has a suffix of compression or encryption, such as `.gz`.
-        let is_wrapped = stem.len() < without_rotation(name).len();
+        let is_wrapped = stem.len() < unrotated.len();
         let promise = match promise_of_plain_name(stem) {
             promise if !is_wrapped => promise,
             ExpectedContent::Archive => ExpectedContent::Archive,
@@ -100,8 +96,8 @@ impl<'a> FileName<'a> {
 
     /// Whether the name ends like that of a compressed or encrypted file.
     pub fn has_layer_suffix(self) -> bool {
-        let is_wrapped = |suffix| is_one_of(suffix, LAYER_SUFFIXES) || is_one_of(suffix, ARCHIVE_SUFFIXES);
-        split_suffix(without_rotation(self.name)).is_some_and(|(_, suffix)| is_wrapped(suffix))
+        let role = split_suffix(without_rotation(self.name)).and_then(|(_, suffix)| role_of(suffix));
+        role.is_some_and(|role| role.is_layer() || role.is_archive())
     }
 
     /// Whether the name is that of a zip archive, with or without layers: `site.zip`, `site.zip.gpg`.
@@ -160,22 +156,33 @@ fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
     let Some((stem, suffix)) = split_suffix(without_rotation(name)) else {
         return if mentions_backup(name) { ExpectedContent::Hint } else { ExpectedContent::Nothing };
     };
-    match suffix {
-        _ if is_one_of(suffix, ARCHIVE_SUFFIXES) => ExpectedContent::Archive,
-        _ if is_one_of(suffix, DUMP_SUFFIXES) => ExpectedContent::Dump,
-        _ if is_one_of(suffix, &["sql", "rdb"]) && (mentions_backup(stem) || is_dated(stem)) => ExpectedContent::Dump,
-        _ if is_one_of(suffix, &["sql"]) => ExpectedContent::Sql,
-        _ if is_one_of(suffix, &["db", "rdb"]) => ExpectedContent::Database,
-        _ if is_one_of(suffix, HINT_SUFFIXES) => ExpectedContent::Hint,
-        _ if is_one_of(suffix, DOCUMENT_SUFFIXES) => ExpectedContent::Document,
+    match role_of(suffix) {
+        Some(SuffixRole::Tar(_) | SuffixRole::Cpio) => ExpectedContent::Archive,
+        Some(SuffixRole::Dump | SuffixRole::Sqlite) => ExpectedContent::Dump,
+        Some(SuffixRole::Sql | SuffixRole::Rdb) if mentions_backup(stem) || is_dated(stem) => ExpectedContent::Dump,
+        Some(SuffixRole::Sql) => ExpectedContent::Sql,
+        Some(SuffixRole::Database | SuffixRole::Rdb) => ExpectedContent::Database,
+        Some(SuffixRole::Backup | SuffixRole::BackupOrSpareCopy) => ExpectedContent::Hint,
+        None if is_one_of(suffix, DOCUMENT_SUFFIXES) => ExpectedContent::Document,
         _ => ExpectedContent::Nothing,
     }
 }
 
+fn role_of(suffix: &[u8]) -> Option<SuffixRole> {
+    SuffixReader::Classifier.role(suffix)
+}
+
 fn without_layer_suffixes(name: &[u8]) -> &[u8] {
-    let mut stem = without_rotation(name);
+    without_wrapping_suffixes(without_rotation(name))
+}
+
+/// Removes the suffixes of layers. Those of zip and similar formats are removed too, because names such as
+/// `shop.sql.zip` use them like a compression.
+fn without_wrapping_suffixes(name: &[u8]) -> &[u8] {
+    let is_wrapping = |role: SuffixRole| role.is_layer() || matches!(role, SuffixRole::Zip | SuffixRole::OtherArchive);
+    let mut stem = name;
     while let Some((rest, suffix)) = split_suffix(stem)
-        && is_one_of(suffix, LAYER_SUFFIXES)
+        && role_of(suffix).is_some_and(is_wrapping)
     {
         stem = rest;
     }
@@ -198,7 +205,7 @@ fn split_suffix(name: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 fn is_one_of(suffix: &[u8], known: &[&str]) -> bool {
-    // Every member is tested against most lists. Comparing the lengths first avoids nearly all calls.
+    // Most members are tested against a list. Comparing the lengths first avoids nearly all calls.
     known.iter().any(|known| known.len() == suffix.len() && suffix.eq_ignore_ascii_case(known.as_bytes()))
 }
 
@@ -214,13 +221,7 @@ fn mentions_backup(name: &[u8]) -> bool {
 /// lower-case letters are excluded, because database migrations are named like that.
 fn is_dated(stem: &[u8]) -> bool {
     let is_migration = stem.first().is_some_and(u8::is_ascii_digit) && stem.iter().any(u8::is_ascii_lowercase);
-    let starts_date = |rest: &[u8]| match rest {
-        // The two arms match `20YY-MM-` with any of three separators, and `20YYMMDD`.
-        [b'2', b'0', _, _, b'-' | b'_' | b'.', b'0' | b'1', _, b'-' | b'_' | b'.', ..] => true,
-        [b'2', b'0', digits @ ..] => digits.iter().take_while(|byte| byte.is_ascii_digit()).count() >= 6,
-        _ => false,
-    };
-    !is_migration && (0..stem.len()).filter_map(|start| stem.get(start..)).any(starts_date)
+    !is_migration && has_month_date(stem)
 }
 
 /// Whether `text` contains `word`, in any case.

@@ -2,14 +2,9 @@
 
 use std::borrow::Cow;
 
-use crate::calendar::is_english_weekday;
-use crate::fields::{Field, FieldKind, SplitPath, is_date};
+use veritar_core::{SuffixReader, SuffixRole, is_date_number, is_english_weekday};
 
-const LAYER_SUFFIXES: [&str; 9] = ["gz", "xz", "zst", "bz2", "lz4", "lz", "gpg", "pgp", "age"];
-
-/// The suffixes by which an unread member may be a database.
-const DATABASE_SUFFIXES: [&str; 9] = ["sql", "dump", "dmp", "pgdump", "backup", "sqlite", "sqlite3", "db", "rdb"];
-const ARCHIVE_SUFFIXES: [&str; 4] = ["tar", "tgz", "zip", "cpio"];
+use crate::fields::{Field, FieldKind, SplitPath};
 
 /// A shorter hexadecimal word may be a name such as `db0001`.
 const MIN_ID_CHARS: usize = 7;
@@ -58,13 +53,13 @@ fn may_have_changing_number(name: &[u8]) -> bool {
 
 /// Returns how many of the first of these adjacent fields are a date with its time, a version or an identifier.
 fn changing_fields(fields: &[Field<'_>]) -> usize {
-    let is_year = |field: &Field<'_>| field.is_numeric() && field.text.len() == 4 && field.text.starts_with("20");
+    let is_year = |field: &Field<'_>| field.is_numeric() && veritar_core::is_year(field.text);
     let is_month = |field: &Field<'_>| matches!(field.kind, FieldKind::Month(_));
     let is_short = |field: &Field<'_>| is_month(field) || (field.is_numeric() && field.text.len() == 2);
     let begins_date = match fields {
         [first, ..]
             if first.is_numeric()
-                && (is_date(first.text)
+                && (is_date_number(first.text)
                     || first.text.len() > 12
                     || (first.text.len() == 6 && first.text.starts_with("20"))) =>
         {
@@ -110,7 +105,7 @@ fn changing_fields(fields: &[Field<'_>]) -> usize {
 pub(super) fn stable_file_name(mut name: &str) -> Cow<'_, str> {
     while let Some((stem, suffix)) = name.rsplit_once('.')
         && !stem.is_empty()
-        && (LAYER_SUFFIXES.contains(&suffix) || (suffix.parse::<u8>().is_ok() && may_hold_items(stem)))
+        && (role_of(suffix).is_some_and(SuffixRole::is_layer) || (suffix.parse::<u8>().is_ok() && may_hold_items(stem)))
     {
         name = stem;
     }
@@ -125,22 +120,28 @@ pub(super) fn stable_table_name(name: &str) -> String {
     }
 }
 
-fn has_suffix(name: &str, suffixes: &[&str]) -> bool {
-    name.split('.').skip(1).any(|suffix| suffixes.contains(&suffix))
+fn role_of(suffix: &str) -> Option<SuffixRole> {
+    SuffixReader::Census.role(suffix.as_bytes())
+}
+
+/// Whether `is_wanted` accepts the role of any suffix of `name`.
+fn has_suffix(name: &str, is_wanted: impl FnMut(SuffixRole) -> bool) -> bool {
+    name.split('.').skip(1).filter_map(role_of).any(is_wanted)
 }
 
 /// Whether a file is named like a spare copy of a database, such as `shop.db.bak`.
 pub(super) fn is_spare_copy(name: &str) -> bool {
-    name.rsplit_once('.')
-        .is_some_and(|(stem, suffix)| ["bak", "old", "orig", "tmp"].contains(&suffix) && is_database_name(stem))
+    let Some((stem, suffix)) = name.rsplit_once('.') else { return false };
+    matches!(role_of(suffix), Some(SuffixRole::BackupOrSpareCopy | SuffixRole::SpareCopy)) && is_database_name(stem)
 }
 
+/// Whether the name suggests that an unread member is a database. Dumps of PostgreSQL are often called `shop.backup`.
 pub(super) fn is_database_name(name: &str) -> bool {
-    has_suffix(name, &DATABASE_SUFFIXES)
+    has_suffix(name, |role| role.is_database() || role == SuffixRole::Backup)
 }
 
 pub(super) fn is_archive_name(name: &str) -> bool {
-    has_suffix(name, &ARCHIVE_SUFFIXES)
+    has_suffix(name, SuffixRole::is_archive)
 }
 
 /// Whether a file is named like a database or an archive.

@@ -63,7 +63,7 @@ impl Place {
         let parent = self.innermost();
         // In `2026/12/21`, all three are a date. Only uploads keep their old years.
         let is_number = component.bytes().all(|byte| byte.is_ascii_digit());
-        let is_year = is_number && component.len() == 4 && component.starts_with("20");
+        let is_year = veritar_core::is_year(component);
         let is_date = is_year || (is_number && parent.is_date && component.len() <= 2);
         let is_kept_year = is_year && parent.role == Some(Role::UserData);
         let is_release = is_number && self.name.ends_with("releases");

@@ -1,11 +1,9 @@
 //! Recognises a member across the backups of a series, although its path contains the date of each backup.
 
-use crate::calendar::{is_english_month, is_english_weekday};
+use veritar_core::{is_english_month, is_english_weekday, year_start};
 
 /// A path with at least this many digits is assumed to contain a date, as in `shop-300104.sql`.
 const MIN_DATE_DIGITS: usize = 6;
-
-const YEAR_DIGITS: usize = 4;
 
 /// The path of a member without its date and time. `db1-2030-01-04.Friday.sql` and `db1-2030-01-05.Saturday.sql` have
 /// the same undated path, but `db2-2030-01-04.Friday.sql` has another.
@@ -30,6 +28,5 @@ fn without_date(word: &[u8]) -> &[u8] {
     if letters.is_empty() || is_english_weekday(letters) || is_english_month(letters) {
         return b"";
     }
-    let year_start = word.windows(YEAR_DIGITS).position(|window| window.iter().all(u8::is_ascii_digit));
-    year_start.and_then(|start| word.get(..start)).unwrap_or(word)
+    year_start(word).and_then(|start| word.get(..start)).unwrap_or(word)
 }

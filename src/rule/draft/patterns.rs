@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::LazyLock;
 
 use regex::bytes::Regex;
-use veritar_core::is_plain;
+use veritar_core::{is_english_month, is_english_weekday, is_plain};
 
 use super::DraftMember;
 
@@ -125,20 +125,14 @@ fn push_name(name: &[u8], min_number: usize, out: &mut String) {
 
 /// Returns whether `word`, which is part of `name`, is a weekday or a month, as in `dump-Monday.sql` or `Mar01.tar`.
 fn is_date_word(word: &[u8], name: &[u8]) -> bool {
-    const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
-    const MONTHS: &str = "january february march april may june july august september october november december";
     const ABBREVIATION_BYTES: usize = 3;
     let letters = word.split(u8::is_ascii_digit).next().unwrap_or_default();
-    let is_full = |list: &str| list.split(' ').any(|full| full.as_bytes().eq_ignore_ascii_case(letters));
-    let is_abbreviated = |list: &str| {
-        let mut abbreviations = list.split(' ').filter_map(|full| full.get(..ABBREVIATION_BYTES));
-        abbreviations.any(|abbreviation| abbreviation.as_bytes().eq_ignore_ascii_case(letters))
-    };
 
     // Words such as `mon` and `may` have other meanings, so they need some context.
     let has_number = name.iter().any(u8::is_ascii_digit);
-    let is_weekday = is_full(WEEKDAYS) || (is_abbreviated(WEEKDAYS) && (has_number || !name.starts_with(word)));
-    is_weekday || (has_number && (is_full(MONTHS) || is_abbreviated(MONTHS)))
+    let is_abbreviated = letters.len() == ABBREVIATION_BYTES;
+    let is_weekday = is_english_weekday(letters) && (!is_abbreviated || has_number || !name.starts_with(word));
+    is_weekday || (has_number && is_english_month(letters))
 }
 
 /// Splits a word into a constant prefix and a rest that changes from backup to backup. Returns the length of the

@@ -9,7 +9,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, Treatment, classify, treatment,
 };
 use veritar_core::code::Severity;
-use veritar_core::{KnownSecrets, Limits};
+use veritar_core::{KnownSecrets, Limits, SuffixRole, last_suffix_role, suffix_role};
 use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 
@@ -160,7 +160,7 @@ fn role(kind: ContentKind, name: FileName<'_>) -> FileKind {
 /// not counted.
 pub fn has_archive_suffix(name: &str) -> bool {
     let lower_case = name.to_ascii_lowercase();
-    let is_database = lower_case.ends_with(".sqlite") || lower_case.ends_with(".sqlite3");
+    let is_database = last_suffix_role(name.as_bytes()) == Some(SuffixRole::Sqlite);
     !is_log(&lower_case) && (FileName::new(name.as_bytes()).has_layer_suffix() || is_database)
 }
 
@@ -173,6 +173,7 @@ fn lossy_name(path: &ArchivePath) -> String {
 /// or `backup.log-20261221.gz`.
 fn is_log(name: &str) -> bool {
     let is_number = |part: &str| part.chars().all(|letter| letter == '-' || letter.is_ascii_digit());
-    let is_rotated = |part: &str| is_number(part) || ["gz", "zst", "xz", "bz2"].contains(&part);
+    let is_compression = |part: &str| suffix_role(part.as_bytes()).is_some_and(SuffixRole::is_compression);
+    let is_rotated = |part: &str| is_number(part) || is_compression(part);
     name.rsplit_once(".log").is_some_and(|(_, rest)| rest.split('.').all(is_rotated))
 }

@@ -15,6 +15,7 @@ mod report;
 mod sidecars;
 
 use veritar_archive::FileName;
+use veritar_core::has_day_date;
 use veritar_io::ArchivePath;
 
 use crate::search::is_named_like_record;
@@ -61,14 +62,6 @@ impl Part {
     pub(crate) fn name(&self) -> &str {
         self.path.file_name().unwrap_or_default()
     }
-}
-
-/// Whether `name` contains a date such as `2026-12-01`.
-fn has_date(name: &str) -> bool {
-    let is_date = |text: &[u8]| {
-        matches!(text, [b'2', b'0', _, _, b'-' | b'_', b'0' | b'1', _, b'-' | b'_', b'0'..=b'3', b'0'..=b'9'])
-    };
-    name.as_bytes().windows(10).any(is_date)
 }
 
 /// An archive that consists of parts.
@@ -137,7 +130,7 @@ impl SplitArchive {
 
     /// Returns the archive whose first remaining part is at `path`, and has the name `counter`.
     fn starting_at(path: &ArchivePath, counter: &PartName) -> Option<Self> {
-        if has_date(path.file_name()?) && !has_date(&counter.joined_name()) {
+        if has_day_date(path.file_name()?.as_bytes()) && !has_day_date(counter.joined_name().as_bytes()) {
             // The counter is the day of the month.
             return None;
         }

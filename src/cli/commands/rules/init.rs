@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::{MemberAction, Sink};
-use veritar_core::{Depth, Entry, Finding, Limits, escaped, normalized};
+use veritar_core::{Depth, Entry, Finding, Limits, SuffixRole, escaped, normalized, without_suffixes, year_start};
 use veritar_io::{ArchivePath, Chunk, touch_pages, zeros};
 use veritar_probe::{DigestScope, ProbeInput, ProbeRunner};
 use veritar_rule::{
@@ -305,8 +305,7 @@ fn common_prefix<'a>(first: &'a str, second: &str) -> &'a str {
 
 /// Removes the date from a name such as `shop-2026-03-01`, `shop20260301` or `2026-03-01-shop`.
 fn without_date(stem: &str) -> String {
-    const YEAR_DIGITS: usize = 4;
-    let has_year = |text: &str| text.split(|letter: char| !letter.is_ascii_digit()).any(|run| run.len() >= YEAR_DIGITS);
+    let has_year = |text: &str| year_start(text.as_bytes()).is_some();
     if !has_year(stem) {
         return stem.to_owned();
     }
@@ -326,17 +325,7 @@ fn without_date(stem: &str) -> String {
 
 /// Removes the extensions of archives, compression and encryption from a file name.
 fn stem(name: &str) -> &str {
-    const SUFFIXES: [&str; 20] = [
-        "tar", "tgz", "tbz", "tbz2", "txz", "tlz", "tzst", "taz", "gz", "bz2", "xz", "zst", "lz", "Z", "gpg", "pgp",
-        "asc", "enc", "age", "bak",
-    ];
-    let mut stem = name;
-    while let Some((rest, suffix)) = stem.rsplit_once('.')
-        && SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix))
-    {
-        stem = rest;
-    }
-    stem
+    without_suffixes(name, |role| role.is_archive() || role.is_layer() || role == SuffixRole::BackupOrSpareCopy)
 }
 
 /// Turns a file name into a valid ID that differs from those of the built-in rule sets.

@@ -1,4 +1,6 @@
 //! Recognises the names of months and of the days of the week.
+//!
+//! Series and baselines leave these words out of their names, so a further word changes names that are stored.
 
 const ENGLISH_MONTHS: &str = "january february march april may june july august september october november december";
 
@@ -33,7 +35,7 @@ fn with_abbreviation(name: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns all names of months in lower case, each with the number of its month.
-pub(crate) fn months() -> impl Iterator<Item = (&'static str, u8)> {
+pub fn month_names() -> impl Iterator<Item = (&'static str, u8)> {
     let by_month = ENGLISH_MONTHS.split(' ').zip(OTHER_MONTHS).zip(1..);
     by_month.flat_map(|((english, others), number)| {
         with_abbreviation(english).chain(others.split(' ')).map(move |name| (name, number))
@@ -41,18 +43,38 @@ pub(crate) fn months() -> impl Iterator<Item = (&'static str, u8)> {
 }
 
 /// Returns all names of the days of the week in lower case.
-pub(crate) fn weekdays() -> impl Iterator<Item = &'static str> {
+pub fn weekday_names() -> impl Iterator<Item = &'static str> {
     ENGLISH_WEEKDAYS.split(' ').flat_map(with_abbreviation).chain(OTHER_WEEKDAYS.split(' '))
 }
 
-pub(crate) fn is_english_month(word: &[u8]) -> bool {
+/// Whether `word` is a month such as `March` or `mar`, in any case.
+pub fn is_english_month(word: &[u8]) -> bool {
     is_name_in(ENGLISH_MONTHS, word)
 }
 
-pub(crate) fn is_english_weekday(word: &[u8]) -> bool {
+/// Whether `word` is a day of the week such as `Monday` or `mon`, in any case.
+pub fn is_english_weekday(word: &[u8]) -> bool {
     is_name_in(ENGLISH_WEEKDAYS, word)
 }
 
 fn is_name_in(names: &str, word: &[u8]) -> bool {
     names.split(' ').flat_map(with_abbreviation).any(|name| word.eq_ignore_ascii_case(name.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn english_names_are_complete_or_have_three_letters() {
+        assert!(is_english_month(b"September") && is_english_month(b"SEP") && is_english_weekday(b"tue"));
+        assert!(!is_english_month(b"sept") && !is_english_month(b"") && !is_english_weekday(b"montag"));
+    }
+
+    #[test]
+    fn the_lists_have_other_languages_too() {
+        let number_of = |word: &str| month_names().find(|(name, _)| *name == word).map(|(_, number)| number);
+        assert_eq!(["jan", "märz", "août", "dicembre"].map(number_of), [Some(1), Some(3), Some(8), Some(12)]);
+        assert!(weekday_names().any(|name| name == "mercredi"));
+    }
 }
