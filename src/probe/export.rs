@@ -95,6 +95,8 @@ enum XmlState {
     Text,
     AfterBracket,
     AfterExclamationMark,
+    /// After `<!-`, which begins a comment.
+    AfterDash,
     /// A start tag, or a declaration such as `<!DOCTYPE …>`.
     Markup {
         is_element: bool,
@@ -106,7 +108,7 @@ enum XmlState {
 
 impl Xml {
     fn add(&mut self, byte: u8) {
-        use XmlState::{AfterBracket, AfterExclamationMark, Markup, Text, Until};
+        use XmlState::{AfterBracket, AfterDash, AfterExclamationMark, Markup, Text, Until};
 
         let [_, before, previous] = self.recent;
         self.recent = [before, previous, byte];
@@ -119,7 +121,12 @@ impl Xml {
             (AfterBracket, b'?') => Until(b"?>"),
             (AfterBracket, b'!') => AfterExclamationMark,
             (AfterBracket, _) => Markup { is_element: true, quote: None },
-            (AfterExclamationMark, b'-') => Until(b"-->"),
+            (AfterExclamationMark, b'-') => AfterDash,
+            (AfterDash, _) => {
+                // The dashes that begin a comment do not count for its end, so `<!-->` is not a whole comment.
+                self.recent = [0; 3];
+                Until(b"-->")
+            }
             (AfterExclamationMark, b'[') => Until(b"]]>"),
             (AfterExclamationMark, _) => Markup { is_element: false, quote: None },
             (Markup { is_element, quote: None }, b'"' | b'\'') => Markup { is_element, quote: Some(byte) },

@@ -295,7 +295,7 @@ impl DumpContents {
         self.has_statement |= !is_setting;
         self.find_message(line, offset);
         self.add_definition(line);
-        self.characters.add_line(line);
+        self.characters.add_line(line, offset);
 
         if line.starts_with(b"LOCK TABLES ") {
             // If the previous table is still locked, its rows did not end properly.
@@ -379,8 +379,9 @@ impl DumpContents {
         }
     }
 
-    pub(super) fn add_bytes(&mut self, bytes: &[u8]) {
-        self.characters.find_question_mark(bytes);
+    /// Adds a piece of a MySQL dump that begins at `offset`, after its complete lines.
+    pub(super) fn add_mysql_bytes(&mut self, bytes: &[u8], offset: u64) {
+        self.characters.find_question_mark(bytes, offset);
     }
 
     /// Returns where a MySQL dump breaks off, or `None` if it ends after a statement. `tail` holds its last bytes, and

@@ -42,6 +42,11 @@ impl LineReader {
         self.keep(rest);
     }
 
+    /// Returns the offset of the next byte.
+    pub(super) fn position(&self) -> u64 {
+        self.offset.saturating_add(self.partial_bytes)
+    }
+
     /// The last line, if no line end follows it.
     pub(super) fn finish(&self) -> Option<(&[u8], u64)> {
         (self.partial_bytes > 0).then_some((&self.partial, self.offset))

@@ -251,13 +251,14 @@ impl Dump {
                 contents.add_part(&part, offset);
             }),
             DumpReader::Lines(reader, statements) => {
+                let start = reader.position();
                 reader.update(bytes, |line, offset| contents.add_line(line, offset));
+                contents.add_mysql_bytes(bytes, start);
                 if let Some(statements) = statements {
                     statements.update(bytes, &mut |part, offset| contents.add_mysql_part(&part, offset));
                 }
             }
         }
-        contents.add_bytes(bytes);
         if let Some(messages) = messages
             && !messages.interrupt_dump
         {

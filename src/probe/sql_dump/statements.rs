@@ -416,6 +416,9 @@ impl StatementReader {
 
     /// Passes code to the checks, keeps the start of the statement, and recognises `COPY` and `INSERT` by it.
     fn add_to_statement(&mut self, text: &[u8], offset: u64) {
+        if self.statement.is_empty() {
+            self.values.begin_table_name();
+        }
         self.values.add_code(text);
         self.definitions.add_code(text);
         self.tokens.add_code(text);
@@ -604,6 +607,11 @@ mod tests {
             ("INSERT INTO `a` (`b`, `c`) VALUES (1);\n", wrong(1, 2)),
             ("INSERT INTO option_values (a, b) VALUES (1, 2), (3, 4);\n", None),
             ("INSERT INTO `a` VALUES (1);\nINSERT INTO `a` VALUES (1,2);\n", wrong(2, 1)),
+            ("-- rows\nINSERT INTO `a` VALUES (1);\nINSERT INTO `a` VALUES (1,2);\n", wrong(2, 1)),
+            (
+                "/* rows */\nINSERT INTO a VALUES (1);\nINSERT INTO a VALUES (2);\nINSERT INTO a VALUES (1,2);\n",
+                wrong(2, 1),
+            ),
             ("INSERT INTO `a` VALUES (1);\nINSERT INTO `b` VALUES (1,2);\n", None),
             ("INSERT INTO `a` VALUES (1);\nUNLOCK TABLES;\nINSERT INTO `a` VALUES (1,2);\n", None),
             ("INSERT INTO `a\nb` VALUES (1,'x');\n", None),

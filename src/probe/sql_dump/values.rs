@@ -77,6 +77,12 @@ const MAX_AFTER_ROW_BYTES: usize = 16;
 const CLAUSES: [&[u8]; 8] = [b"on ", b"as ", b"returning ", b"union ", b"except ", b"intersect ", b"order ", b"limit "];
 
 impl StatementValues {
+    /// Marks the start of the statement's first word. What precedes it, such as the delimiter of a comment, does not
+    /// belong to the name of the table.
+    pub(super) fn begin_table_name(&mut self) {
+        self.table_hash = 0;
+    }
+
     /// Takes a piece of the statement outside of quotes.
     pub(super) fn add_code(&mut self, text: &[u8]) {
         self.messages.add_code(text);
