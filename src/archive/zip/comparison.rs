@@ -45,7 +45,8 @@ impl ReadMembers {
         let Common { method, needed_version, is_encrypted, .. } = *common;
         self.members.push(ReadMember { range, sums, name_start, name_bytes, method, needed_version, is_encrypted });
         self.is_listed.push(false);
-        to_u64(2 * (size_of::<ReadMember>() + self.names.len() - name_start))
+        let added_bytes = self.names.len().saturating_sub(name_start).saturating_add(size_of::<ReadMember>());
+        to_u64(added_bytes.saturating_mul(2))
     }
 
     pub(crate) fn first_offset(&self) -> Option<u64> {
@@ -55,8 +56,9 @@ impl ReadMembers {
     /// Returns the stored name of a member, and that in UTF-8.
     fn names_of(&self, member: &ReadMember) -> (&[u8], Option<&[u8]>) {
         let [stored, unicode] = member.name_bytes.map(usize::from);
-        let (stored, rest) = self.names[member.name_start..].split_at(stored);
-        (stored, (unicode > 0).then(|| &rest[..unicode]))
+        let names = self.names.get(member.name_start..).unwrap_or_default();
+        let (stored, rest) = names.split_at_checked(stored).unwrap_or_default();
+        (stored, rest.get(..unicode).filter(|name| !name.is_empty()))
     }
 
     /// Returns the member that contains `offset`, with its index.
@@ -71,10 +73,10 @@ impl ReadMembers {
         let offset = entry.offset.saturating_add(*self.assumed_prefix.get_or_insert(implied_prefix));
         if let Some((index, member)) = self.at(offset)
             && member.range.start == offset
-            && !self.is_listed[index]
             && first_difference(member, self.names_of(member), &entry).is_none()
+            && let Some(is_listed @ false) = self.is_listed.get_mut(index)
         {
-            self.is_listed[index] = true;
+            *is_listed = true;
             return 0;
         }
         let bytes = entry.common.held_bytes();
@@ -101,13 +103,14 @@ impl ReadMembers {
                 continue;
             };
             let names = self.names_of(member);
-            if member.range.start != offset || is_listed[index] {
+            let unlisted = is_listed.get_mut(index).filter(|is_listed| member.range.start == offset && !**is_listed);
+            let Some(is_member_listed) = unlisted else {
                 let message = format!("the member shares its bytes with {}", escaped_short(names.0));
                 add(&code::ZIP_OVERLAP, offset, listed_names, message);
                 continue;
-            }
+            };
 
-            is_listed[index] = true;
+            *is_member_listed = true;
             if let Some((field, local, central)) = first_difference(member, names, entry) {
                 let message =
                     format!("the {field} is {local} in the local header, but {central} in the central directory");

@@ -7,7 +7,7 @@ use veritar_core::{to_u64, to_usize};
 use super::records::{CentralEntry, End, Record};
 
 /// Programs search this many bytes at the end of a file for the end record. It fits even with the longest comment.
-pub(crate) const MAX_END_BYTES: usize = Record::End.fixed_bytes() + u16::MAX as usize;
+pub(crate) const MAX_END_BYTES: usize = Record::End.fixed_bytes() + 0xFFFF;
 
 /// The central directory, as programs see it that read an archive from its end.
 ///
@@ -45,8 +45,8 @@ impl Directory {
             let record = Record::CentralEntry.at_start_of(file.get(rest.clone())?)?;
             let offset = CentralEntry::parse(record).offset.checked_add(prefix_bytes)?;
             allowed_bytes = allowed_bytes.checked_sub(to_u64(size_of::<EntryPlace>()))?;
-            entries.push(EntryPlace { offset, from_end: file.len() - rest.start });
-            rest.start += record.len();
+            entries.push(EntryPlace { offset, from_end: file.len().saturating_sub(rest.start) });
+            rest.start = rest.start.saturating_add(record.len());
         }
         entries.sort_by_key(|entry| entry.offset);
         Some(Self { entries })
@@ -73,8 +73,9 @@ impl Directory {
 pub(super) fn locate(file: &[u8]) -> Option<(Range<usize>, u64)> {
     let search_start = file.len().saturating_sub(MAX_END_BYTES);
     let searched = file.get(search_start..)?;
-    let (end_offset, record) = memchr::memmem::rfind_iter(searched, Record::END_SIGNATURE)
-        .find_map(|offset| Some((search_start + offset, Record::End.at_start_of(searched.get(offset..)?)?)))?;
+    let (end_offset, record) = memchr::memmem::rfind_iter(searched, Record::END_SIGNATURE).find_map(|offset| {
+        Some((search_start.checked_add(offset)?, Record::End.at_start_of(searched.get(offset..)?)?))
+    })?;
 
     let (directory_end, end) = zip64_end(file, end_offset).unwrap_or((end_offset, End::parse(record)));
     if end.disk != 0 {

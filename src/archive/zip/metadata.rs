@@ -82,8 +82,9 @@ impl<'a> ExtraFields<'a> {
 
         let times = Self(self.find(NTFS_FIELD)?.get(4..)?).find(TIMES_TAG)?;
         let ticks = bytes_at(times, 0).map(i64::from_le_bytes).filter(|ticks| *ticks > 0)?;
-        let nanoseconds = u32::try_from(ticks % TICKS_PER_SECOND * 100).ok()?;
-        Some(Timestamp { seconds: ticks / TICKS_PER_SECOND - SECONDS_FROM_1601_TO_1970, nanoseconds })
+        let nanoseconds = u32::try_from((ticks % TICKS_PER_SECOND).checked_mul(100)?).ok()?;
+        let seconds = (ticks / TICKS_PER_SECOND).checked_sub(SECONDS_FROM_1601_TO_1970)?;
+        Some(Timestamp { seconds, nanoseconds })
     }
 
     /// Returns one of the two fields that have two times, followed by a user and a group of 16 bits each.
@@ -134,10 +135,12 @@ pub(crate) struct Stamp {
 
 impl Stamp {
     pub(super) fn parse(dos_date: u16, dos_time: u16, extra: ExtraFields<'_>) -> Self {
-        let bits = |field: u16, shift: u32, count: u32| ((field >> shift) & ((1 << count) - 1)) as i8;
-        let year = 1980 + i16::from(bits(dos_date, 9, 7));
-        let (month, day) = (bits(dos_date, 5, 4), bits(dos_date, 0, 5));
-        let (hour, minute, second) = (bits(dos_time, 11, 5), bits(dos_time, 5, 6), bits(dos_time, 0, 5) * 2);
+        // No part of a date or time has more than seven bits.
+        let part = |bits: u16| i8::try_from(bits).unwrap_or_default();
+        let year = i16::from(part(dos_date >> 9)).saturating_add(1980);
+        let (month, day) = (part((dos_date >> 5) & 0xF), part(dos_date & 0x1F));
+        let (hour, minute) = (part(dos_time >> 11), part((dos_time >> 5) & 0x3F));
+        let second = part(dos_time & 0x1F).saturating_mul(2);
         let local_time = DateTime::new(year, month, day, hour, minute, second, 0).ok();
         Self { local_time, exact_time: extra.modified(year), other_times: extra.other_times(), owner: extra.owner() }
     }

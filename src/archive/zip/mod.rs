@@ -6,6 +6,8 @@
 //! A zip archive describes each member twice: in the *local header* before its data, and in the *central directory*.
 //! Some programs read only the first list and others only the second, so the walk requires that they agree.
 
+#![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
+
 mod comparison;
 mod directory;
 mod metadata;

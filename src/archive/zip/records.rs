@@ -53,14 +53,14 @@ impl Record {
     pub(crate) fn bytes(self, fixed: &[u8]) -> usize {
         let length = |offset| usize::from(le_u16(fixed, offset));
         let variable_bytes = match self {
-            Self::LocalHeader => length(26) + length(28),
-            Self::CentralEntry => length(28) + length(30) + length(32),
+            Self::LocalHeader => length(26).saturating_add(length(28)),
+            Self::CentralEntry => length(28).saturating_add(length(30)).saturating_add(length(32)),
             // The stated size excludes the first 12 bytes. No program adds more to this record than to any other.
             Self::End64 => to_usize(le_u64(fixed, 4).saturating_sub(44).min(u16::MAX.into())),
             Self::Locator64 => 0,
             Self::End => length(20),
         };
-        self.fixed_bytes() + variable_bytes
+        self.fixed_bytes().saturating_add(variable_bytes)
     }
 
     /// Returns the record at the start of `bytes`, if it is of this kind and complete.
@@ -123,7 +123,8 @@ impl Common {
     pub(crate) fn held_bytes(&self) -> u64 {
         const FIXED_BYTES: usize = 256;
 
-        veritar_core::to_u64(FIXED_BYTES + self.name.len() + self.unicode_name.as_ref().map_or(0, |name| name.len()))
+        let unicode_bytes = self.unicode_name.as_ref().map_or(0, |name| name.len());
+        veritar_core::to_u64(self.name.len().saturating_add(unicode_bytes).saturating_add(FIXED_BYTES))
     }
 }
 
@@ -131,7 +132,7 @@ impl Common {
 fn name_and_extra(record: &[u8], kind: Record, lengths_offset: usize) -> (&[u8], ExtraFields<'_>) {
     let variable = record.get(kind.fixed_bytes()..).unwrap_or_default();
     let (name, rest) = variable.split_at_checked(le_u16(record, lengths_offset).into()).unwrap_or_default();
-    (name, ExtraFields(rest.get(..le_u16(record, lengths_offset + 2).into()).unwrap_or_default()))
+    (name, ExtraFields(rest.get(..le_u16(record, lengths_offset.saturating_add(2)).into()).unwrap_or_default()))
 }
 
 /// Replaces each of the `numbers` that did not fit into 32 bits by the next number in the zip64 `field`.
@@ -159,7 +160,8 @@ impl LocalHeader {
         let field = zip64.unwrap_or_default();
         // In a local header, the field should have both sizes even if only one of them needs it.
         let skips_first_size = sizes[0] != u32::MAX && field.len() >= 16;
-        let [bytes, compressed_bytes] = widen(sizes, if skips_first_size { &field[8..] } else { field });
+        let [bytes, compressed_bytes] =
+            widen(sizes, if skips_first_size { field.get(8..).unwrap_or_default() } else { field });
         let has_descriptor = le_u16(record, 6) & DESCRIPTOR_FLAG != 0;
         Self {
             common: Common::parse(record.get(4..).unwrap_or_default(), name, extra),
@@ -221,9 +223,11 @@ impl Descriptor {
                 true => bytes_at(input, offset).map(u64::from_le_bytes),
                 false => bytes_at(input, offset).map(u32::from_le_bytes).map(u64::from),
             };
-            let (compressed_bytes, bytes) = (size(start + 4)?, size(start + 4 + width)?);
+            let first_size = start.checked_add(4)?;
+            let second_size = first_size.checked_add(width)?;
+            let (compressed_bytes, bytes) = (size(first_size)?, size(second_size)?);
             let sums = Sums { crc: le_u32(input, start), compressed_bytes, bytes };
-            Some(Self { sums, bytes: start + 4 + 2 * width })
+            Some(Self { sums, bytes: second_size.checked_add(width)? })
         };
         let precedes_record = |descriptor: &Self| input.get(descriptor.bytes..).and_then(Record::of).is_some();
         let (likely, other) = (form(seems_wide), form(!seems_wide));

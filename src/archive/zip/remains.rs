@@ -43,7 +43,7 @@ impl Remains {
             let (directory_end, end) = zip64_end(file, offset).unwrap_or((offset, End::parse(record)));
             let start =
                 directory_end.saturating_sub(to_usize(end.directory_bytes.saturating_add(end.directory_offset)));
-            if file.get(offset + record.len()..)?.iter().all(|byte| *byte == 0) {
+            if file.get(offset.checked_add(record.len())?..)?.iter().all(|byte| *byte == 0) {
                 counted_entries = Some(end.entries);
             } else if start > 0 && start < offset {
                 max_bytes = max_bytes.checked_sub(RECORD_BYTES)?;
@@ -63,10 +63,10 @@ impl Remains {
             }
         }
 
-        let (mut entries, mut found_entries) = (Vec::new(), 0);
+        let (mut entries, mut found_entries) = (Vec::new(), 0_u64);
         for (position, record) in records(b"PK\x01\x02").filter(|(position, _)| is_outer(*position)) {
             max_bytes = max_bytes.checked_sub(RECORD_BYTES)?;
-            found_entries += 1;
+            found_entries = found_entries.saturating_add(1);
             let entry = CentralEntry::parse(record);
             let stated = file.get(to_usize(entry.offset)..).and_then(|rest| Record::LocalHeader.at_start_of(rest));
             let offset = match stated.map(LocalHeader::parse) {
@@ -74,7 +74,7 @@ impl Remains {
                 // Bytes were lost or added before the member, or one of its two names is damaged.
                 header => by_name.get(&entry.common.name).copied().or(header.map(|_| entry.offset)),
             };
-            entries.extend(offset.map(|offset| EntryPlace { offset, from_end: file.len() - position }));
+            entries.extend(offset.map(|offset| EntryPlace { offset, from_end: file.len().saturating_sub(position) }));
         }
         entries.sort_by_key(|entry| entry.offset);
         headers.extend(entries.iter().map(|entry| entry.offset));
