@@ -3,14 +3,15 @@
 //! Most writers use the iterated kind with SHA-1 or SHA-2. It is computed here, because sequoia-openpgp is slower, and
 //! a test compares the two. All other kinds are left to sequoia-openpgp.
 
-use std::fmt;
+use std::{fmt, iter};
 
 use sequoia_openpgp::crypto::{Password, S2K};
 use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::{S2KContext, StandardPolicy};
 use sha1::Sha1;
-use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use sha2::{Digest, Sha224, Sha384, Sha512};
 use veritar_core::{Secret, to_usize};
+use veritar_io::Sha256;
 use zeroize::Zeroizing;
 
 /// An iterated S2K that hashes fewer octets is weak; the default of gpg and sequoia is 65,011,712.
@@ -94,11 +95,11 @@ impl S2k {
         if let Parameters::Iterated { hash, salt, octets } = self.parameters {
             let s2k = IteratedS2k { salt, octets, passphrase: passphrase.reveal() };
             match hash {
-                2 => return Some(s2k.derive::<Sha1>(key_bytes)),
-                8 => return Some(s2k.derive::<Sha256>(key_bytes)),
-                9 => return Some(s2k.derive::<Sha384>(key_bytes)),
-                10 => return Some(s2k.derive::<Sha512>(key_bytes)),
-                11 => return Some(s2k.derive::<Sha224>(key_bytes)),
+                2 => return Some(s2k.derive(key_bytes, Hash::of::<Sha1>())),
+                8 => return Some(s2k.derive(key_bytes, Hash::SHA256)),
+                9 => return Some(s2k.derive(key_bytes, Hash::of::<Sha384>())),
+                10 => return Some(s2k.derive(key_bytes, Hash::of::<Sha512>())),
+                11 => return Some(s2k.derive(key_bytes, Hash::of::<Sha224>())),
                 _ => {}
             }
         }
@@ -165,6 +166,37 @@ fn hash_name(hash: u8) -> Option<&'static str> {
     })
 }
 
+/// A hash algorithm.
+#[derive(Clone, Copy)]
+struct Hash {
+    output_bytes: usize,
+    /// Hashes the pieces of an input into the output.
+    compute: fn(&mut dyn Iterator<Item = &[u8]>, &mut [u8]),
+}
+
+impl Hash {
+    /// On a processor without SHA instructions, this implementation is faster than that of the `sha2` crate.
+    const SHA256: Self = Self {
+        output_bytes: 32,
+        compute: |pieces, output| {
+            let mut state = Sha256::new();
+            pieces.for_each(|piece| state.update(piece));
+            output.copy_from_slice(&state.finish());
+        },
+    };
+
+    fn of<D: Digest>() -> Self {
+        Self {
+            output_bytes: <D as Digest>::output_size(),
+            compute: |pieces, output| {
+                let mut state = D::new();
+                pieces.for_each(|piece| state.update(piece));
+                output.copy_from_slice(&state.finalize());
+            },
+        }
+    }
+}
+
 #[derive(Clone, Copy)]
 struct IteratedS2k<'a> {
     salt: [u8; 8],
@@ -175,8 +207,8 @@ struct IteratedS2k<'a> {
 impl IteratedS2k<'_> {
     /// Concatenates as many hashes as the key needs. The input of each hash begins with one more zero byte than that of
     /// the previous one (RFC 9580, section 3.7.1.1).
-    fn derive<D: Digest>(self, key_bytes: usize) -> Zeroizing<Vec<u8>> {
-        let hash_bytes = <D as Digest>::output_size().max(1);
+    fn derive(self, key_bytes: usize, hash: Hash) -> Zeroizing<Vec<u8>> {
+        let hash_bytes = hash.output_bytes.max(1);
         let hashes = key_bytes.div_ceil(hash_bytes);
         let mut key = Zeroizing::new(vec![0; hashes.saturating_mul(hash_bytes)]);
         let buffer = self.repeated_input();
@@ -184,9 +216,9 @@ impl IteratedS2k<'_> {
             for (zeros, part) in key.chunks_mut(hash_bytes).enumerate().rev() {
                 let buffer: &[u8] = &buffer;
                 if zeros > 0 && self.octets > MIN_THREAD_OCTETS {
-                    threads.spawn(move |_| self.hash::<D>(zeros, buffer, part));
+                    threads.spawn(move |_| (hash.compute)(&mut self.input(zeros, buffer), part));
                 } else {
-                    self.hash::<D>(zeros, buffer, part);
+                    (hash.compute)(&mut self.input(zeros, buffer), part);
                 }
             }
         });
@@ -206,18 +238,17 @@ impl IteratedS2k<'_> {
         buffer
     }
 
-    fn hash<D: Digest>(self, zeros: usize, buffer: &[u8], part: &mut [u8]) {
+    /// Returns the pieces of the input of one hash: `zeros` zero bytes, and then `buffer` as often as needed.
+    fn input(self, zeros: usize, buffer: &[u8]) -> impl Iterator<Item = &[u8]> {
         let unit_bytes = self.salt.len().saturating_add(self.passphrase.len());
         // Salt and passphrase are hashed completely at least once, even if the count is lower.
         let mut left = to_usize(self.octets).max(unit_bytes);
-        let mut digest = D::new();
-        (0..zeros).for_each(|_| digest.update([0]));
-        while left > 0 {
+        let repetitions = iter::from_fn(move || {
             let piece = buffer.get(..left).unwrap_or(buffer);
-            digest.update(piece);
             left = left.saturating_sub(piece.len());
-        }
-        part.copy_from_slice(&digest.finalize());
+            (!piece.is_empty()).then_some(piece)
+        });
+        iter::repeat_n(b"\0".as_slice(), zeros).chain(repetitions)
     }
 }
 
