@@ -1,21 +1,20 @@
 # Commands for developers. `.ci/run` has the list of checks.
 
-# all checks that decide whether a change lands
-ci:
-    .ci/run
+# the checks that decide whether a change lands, or only these stages
+ci *stages:
+    .ci/run {{stages}}
 
-# the same with every case, real engines, fuzz targets, benchmarks and licences; installs programs as root
+# every case of the tests, real engines, fuzzing, benchmarks and released versions; installs programs as root
 nightly:
-    VERITAR_NIGHTLY=1 VERITAR_MUTATION_SECONDS=300 .ci/run
+    .ci/run nightly
 
 # format and lint
 check:
-    cargo fmt --all --check
-    cargo clippy --workspace --all-targets --locked --features object-store -- -D warnings
+    .ci/run format lints
 
 # all everyday tests
 test:
-    cargo test --locked --features object-store
+    cargo test --locked
 
 # only the invariants of ARCHITECTURE.md
 tidy:
@@ -23,7 +22,7 @@ tidy:
 
 # build the documentation; warnings are errors
 doc:
-    RUSTDOCFLAGS="-D warnings" cargo doc --locked --features object-store --no-deps --document-private-items
+    .ci/run documentation
 
 # check licences, sources and advisories of dependencies, after a change of Cargo.lock
 deny:
@@ -51,13 +50,13 @@ fuzz seconds="60":
 
 # write the corpus and the generated pages of docs/
 write:
-    VERITAR_WRITE_CORPUS=1 cargo test --test it corpus_matches_the_generator
+    VERITAR_WRITE_CORPUS=1 cargo test --test formats corpus_matches_the_generator
     VERITAR_WRITE_DOCS=1 cargo test --test tidy page_is_up_to_date
-    VERITAR_WRITE_DOCS=1 cargo test --test it audit::readiness
+    VERITAR_WRITE_DOCS=1 cargo test --test audit readiness
 
-# ask the other programs, and record their answers in tests/evidence/ and tests/it/recorded/; needs all of them, and root
+# ask the other programs, and record their answers in tests/evidence/ and tests/data/recorded/; needs all of them, and root
 record:
-    VERITAR_NIGHTLY=1 VERITAR_WRITE_DOCS=1 cargo test --features object-store --test it -- \
+    VERITAR_NIGHTLY=1 VERITAR_WRITE_DOCS=1 cargo test --test formats --test probes -- \
         --include-ignored damage_matrix gallery recorded_answers
 
 # show the book in a browser
@@ -74,7 +73,7 @@ package:
     command -v cargo-zigbuild > /dev/null || cargo install --locked cargo-zigbuild
     command -v cargo-deb > /dev/null || cargo install --locked cargo-deb
     command -v cargo-generate-rpm > /dev/null || cargo install --locked cargo-generate-rpm
-    cargo zigbuild --locked --profile symbols --target {{linux}}.2.17 --features object-store
+    cargo zigbuild --locked --profile symbols --target {{linux}}.2.17
     program=target/{{linux}}/symbols/veritar
     rm -rf target/package
     mkdir -p target/package/{man,bash,zsh,fish}
@@ -86,7 +85,8 @@ package:
     cargo deb --package veritar --no-build --target {{linux}} --profile symbols --dbgsym --output target/debian/
     # cargo-generate-rpm packs the program as it is.
     strip $program
-    cargo generate-rpm --target {{linux}} --profile symbols --output target/generate-rpm/
+    # Its default compression, zstd, needs rpm 4.14.
+    cargo generate-rpm --payload-compress gzip --target {{linux}} --profile symbols --output target/generate-rpm/
 
 # build everything that a release has, in target/release-files: packages, the program alone, its components, and checksums
 release: package
@@ -97,7 +97,7 @@ release: package
     rm -rf $files && mkdir -p $files
     cp target/debian/*.deb target/debian/*.ddeb target/generate-rpm/*.rpm $files
     packaging/archive.sh target/{{linux}}/symbols/veritar {{linux}} $files
-    cargo cyclonedx --format json --features object-store --override-filename veritar.cdx
+    cargo cyclonedx --format json --override-filename veritar.cdx
     mv veritar.cdx.json $files/veritar-{{linux}}.cdx.json
     rm -f fuzz/veritar.cdx.json src/*/veritar.cdx.json
     cd $files && sha256sum -- * > SHA256SUMS

@@ -48,8 +48,8 @@
 //! | `parity` | PAR2 files: a verification that finds damage reports whether they can repair it |
 //! | `object-store` | [`Archive::at_url`]: archives in S3, Google Cloud Storage and Azure, and on web servers |
 //!
-//! `cli` is on by default and includes `backup` and `parity`. The crate is not in a registry yet. To use only the
-//! library, write `veritar = { path = "../veritar", default-features = false }`.
+//! All features are on by default, and `cli` includes `backup` and `parity`. The crate is not in a registry yet. To use
+//! only the library, write `veritar = { path = "../veritar", default-features = false }`.
 
 #[cfg(feature = "cli")]
 #[doc(hidden)]

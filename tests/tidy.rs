@@ -192,7 +192,7 @@ fn files_environment_and_output_are_used_only_where_allowed() {
     }
 }
 
-/// Ways to start or find a program without declaring it, and the files in `tests/it` that may use them.
+/// Ways to start or find a program without declaring it, and the files in `tests` that may use them.
 const UNDECLARED_PROGRAMS: &[(&str, &[&str])] = &[
     // `backup/run.rs` tests the library's own type of this name.
     ("Command::new", &["support/launch.rs", "backup/run.rs"]),
@@ -204,31 +204,66 @@ const UNDECLARED_PROGRAMS: &[(&str, &[&str])] = &[
     ("var_os(\"PATH\")", &[]),
     ("env!(\"PATH\")", &[]),
     ("/usr/bin:", &[]),
-    (":/usr/", &["support/programs.rs", "rehearse/containers.rs"]),
+    (":/usr/", &["support/programs.rs", "audit/rehearse/containers.rs"]),
 ];
 
 /// The source files whose unit tests start a program. They only need `sh`, or are skipped without valgrind.
 const UNIT_TESTS_WITH_PROGRAMS: &[&str] =
     &["backup/command/mod.rs", "cli/commands/backup/notify.rs", "io/sha256/mod.rs"];
 
+/// The integration tests and their helpers. The name of each file is its path from `tests/`.
+fn test_files() -> Vec<SourceFile> {
+    let mut files = rust_files("tests");
+    files.retain(|file| !file.name.starts_with("tidy") && !file.name.starts_with("released/"));
+    assert!(files.len() > 200, "only {} test files found", files.len());
+    files
+}
+
 #[test]
 fn tests_start_only_declared_programs() {
     let mut problems = String::new();
-    for directory in ["tests/it", "tests/testkit"] {
-        for file in rust_files(directory) {
-            for (number, line) in (1..).zip(file.text.lines()) {
-                for (text, allowed) in UNDECLARED_PROGRAMS {
-                    if line.contains(text) && !allowed.contains(&file.name.as_str()) {
-                        writeln!(problems, "{directory}/{}:{number} must not contain `{text}`", file.name).unwrap();
-                    }
+    for file in test_files() {
+        for (number, line) in (1..).zip(file.text.lines()) {
+            for (text, allowed) in UNDECLARED_PROGRAMS {
+                if line.contains(text) && !allowed.contains(&file.name.as_str()) {
+                    writeln!(problems, "tests/{}:{number} must not contain `{text}`", file.name).unwrap();
                 }
             }
         }
     }
-    assert!(problems.is_empty(), "{problems}Use `tool`, `wrapper` or `search_path` from tests/it/support.");
+    assert!(problems.is_empty(), "{problems}Use `tool`, `wrapper` or `search_path` from tests/support.");
 }
 
-/// Unit tests and examples have no way to declare a program, so tests that need one belong in `tests/it`.
+/// The only reasons to ignore a test. Each belongs to a stage of `.ci/run` that runs such tests.
+const IGNORED: [&str; 2] = ["#[ignore = \"nightly: ", "#[ignore = \"needs the test files of other projects\"]"];
+
+#[test]
+fn no_test_passes_silently_without_running() {
+    let own_message = regex::Regex::new(r#"(?i)print(ln)?!\(".*(skipp|not checked)"#).unwrap();
+    // `bash -e` does not stop at a negated command, so `!` only checks anything in the last command of a script.
+    let negated_command = regex::Regex::new(r#"^! [^"|]*$|(^|; |")! [^;"|]*; "#).unwrap();
+
+    let mut problems = String::new();
+    for file in test_files() {
+        for (number, line) in file.code() {
+            let problem = if own_message.is_match(line) {
+                "prints that it is skipped; call `skip`"
+            } else if line.contains("if !is_root() ||") {
+                "leaves out a test silently; call `has_root`"
+            } else if line.starts_with("#[ignore") && !IGNORED.iter().any(|reason| line.starts_with(reason)) {
+                "ignores a test that no stage of CI runs"
+            } else if negated_command.is_match(line) {
+                "has a negated command that cannot fail; write `if COMMAND; then exit 1; fi`"
+            } else {
+                continue;
+            };
+            writeln!(problems, "tests/{}:{number} {problem}", file.name).unwrap();
+        }
+    }
+    assert!(problems.is_empty(), "{problems}");
+}
+
+/// Unit tests and examples have no way to declare a program, so a test that needs one is an integration test.
 #[test]
 fn unit_tests_and_examples_start_no_programs() {
     let starts_program =
@@ -237,7 +272,7 @@ fn unit_tests_and_examples_start_no_programs() {
         let tests = file.text.lines().skip_while(|line| *line != "#[cfg(test)]");
         let documentation = file.text.lines().filter(|line| line.trim_start().starts_with("//"));
         let found = tests.chain(documentation).find(|line| starts_program(line));
-        assert_eq!(found, None, "{} starts a program; move the test to tests/it", file.name);
+        assert_eq!(found, None, "{} starts a program; make it an integration test", file.name);
     }
 }
 
@@ -287,7 +322,7 @@ fn files_have_a_module_comment_and_are_short() {
 #[test]
 fn comments_are_wrapped() {
     let mut problems = String::new();
-    for directory in ["src", "tests/it", "tests/tidy", "benches", "fuzz/src", "examples"] {
+    for directory in ["src", "tests", "benches", "fuzz/src", "examples"] {
         for file in rust_files(directory) {
             for (number, line) in (1..).zip(file.text.lines()) {
                 if line.trim_start().starts_with("//") && line.chars().count() > MAX_COLUMNS {
@@ -375,7 +410,7 @@ fn limits_page_is_up_to_date() {
 
 #[test]
 fn every_probe_has_a_test_module() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/probe");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/probes/probe");
     let modules: Vec<String> = std::fs::read_dir(folder)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().to_str().unwrap().trim_end_matches(".rs").replace('_', "-"))
@@ -384,7 +419,7 @@ fn every_probe_has_a_test_module() {
         let name = kind.name;
         // Related probes may share a module: `registry-blob` and `registry-link` are tested in `registry`.
         let has = modules.iter().any(|module| module == name || name.split('-').next() == Some(module.as_str()));
-        assert!(has, "tests/it/probe has no module for the probe {name}");
+        assert!(has, "tests/probes/probe has no module for the probe {name}");
     }
 }
 

@@ -52,7 +52,7 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup default 1.95
-      - run: cargo build --locked --profile dist --features object-store
+      - run: cargo build --locked --profile dist
       - run: packaging/archive.sh target/dist/veritar aarch64-apple-darwin target/release-files
       - run: target/dist/veritar extract target/release-files/*.tar.gz --to target/extracted
       - run: target/extracted/veritar/veritar verify corpus/kept/ucp-mke-3.4.5.tar.gpg --passphrase-command 'cat corpus/passphrase'
@@ -61,7 +61,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
 
   images:
-    needs: [linux, macos]
+    needs: linux
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -84,7 +84,9 @@ jobs:
           GH_TOKEN: ${{ github.token }}
 
   finish:
+    # The build for macOS is waited for, but the release for Linux does not depend on its success.
     needs: [linux, macos, images]
+    if: ${{ !cancelled() && needs.images.result == 'success' }}
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -132,7 +132,7 @@ pub(crate) fn is_installed(name: &str) -> bool {
 pub(crate) fn prepare(folder: &Path) -> Result<(), Box<dyn Error>> {
     std::fs::create_dir_all(folder.join(GPG_HOME))?;
     std::fs::write(folder.join(PASSPHRASE_FILE), "a passphrase that keeps nothing\n")?;
-    std::fs::write(folder.join(IDENTITY_FILE), include_bytes!("../../tests/it/parts/age/identity"))?;
+    std::fs::write(folder.join(IDENTITY_FILE), include_bytes!("../../tests/data/parts/age/identity"))?;
     std::fs::write(folder.join(BY_PATH), BY_PATH_TEXT)?;
     #[cfg(unix)]
     {

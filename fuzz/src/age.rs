@@ -8,13 +8,14 @@ use veritar_io::Source;
 use crate::gzip::drain;
 use crate::limits;
 use crate::pieces::{pieces, whole};
+use crate::seeds::{self, Seeds};
 
 /// The identity that opens the seeds.
-const IDENTITY: &[u8] = include_bytes!("../../tests/it/parts/age/identity");
+const IDENTITY: &[u8] = include_bytes!("../../tests/data/parts/age/identity");
 
 /// Decrypts a file in pieces of any size. Output and report must always be the same. A file is either verified, or has
 /// a finding that says why not.
-pub fn age(data: &[u8]) {
+pub(crate) fn age(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     let (output, reports) = read(whole(&bytes));
     for (name, source) in pieces(&bytes) {
@@ -26,6 +27,10 @@ pub fn age(data: &[u8]) {
     let [report] = reports.as_slice() else { panic!("{} reports", reports.len()) };
     assert_eq!((report.input_bytes, report.output_bytes), (data.len() as u64, output.len() as u64));
     assert_eq!(report.integrity == Integrity::Verified, report.findings.is_empty(), "{:?}", report.findings);
+}
+
+pub(crate) fn seeds() -> Seeds {
+    seeds::files("tests/data/parts/age", &[".age"])
 }
 
 fn read(source: Box<dyn Source>) -> (Vec<u8>, Vec<LayerReport>) {

@@ -4,10 +4,11 @@ use veritar_core::Limits;
 use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::pieces::Random;
+use crate::seeds::{self, Seeds};
 
 /// Probes the input as a database and as an etcd snapshot. The results must not depend on the sizes of the pieces. A
 /// valid database must remain valid with trailing data.
-pub fn probe_bbolt(data: &[u8]) {
+pub(crate) fn probe_bbolt(data: &[u8]) {
     let content = content(data);
     let mut random = Random::from(&content);
     for name in ["bbolt", "etcd-snapshot"] {
@@ -29,6 +30,11 @@ pub fn probe_bbolt(data: &[u8]) {
         let grown = run_probe("bbolt", &[&content, &[0xA5; 1500][..]].concat(), || usize::MAX);
         assert_eq!((grown.faults(), grown.facts()), (whole.faults(), whole.facts()));
     }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let databases = [veritar_testkit::bbolt::sample(), seeds::file("tests/data/parts/etcd.backup.db")];
+    seeds::with_endings(&databases, &[[0], [1], [2]])
 }
 
 fn run_probe(name: &str, content: &[u8], mut size: impl FnMut() -> usize) -> ProbeResult {

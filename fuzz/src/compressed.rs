@@ -11,14 +11,15 @@ use veritar_io::Source;
 
 use crate::gzip::drain;
 use crate::limits;
-use crate::pieces::{pieces, whole};
+use crate::pieces::{pieces, threads_for, whole};
+use crate::seeds::{self, Seeds};
 
 /// Largest output that is compared with another decoder.
 const MAX_COMPARED_BYTES: u64 = 4 << 20;
 
 /// Decodes the input in pieces of any size and on several threads. Output and report must always be the same, and the
 /// output within its limit. If the stream is valid, another decoder must return the same output.
-pub fn wrappers(data: &[u8]) {
+pub(crate) fn wrappers(data: &[u8]) {
     let mut data = data.to_vec();
     let Some(format) = sniff(&data) else { return };
     if format == Format::Xz {
@@ -26,8 +27,9 @@ pub fn wrappers(data: &[u8]) {
     }
     let bytes = Bytes::from(data);
     let Some((output, reports)) = read(format, whole(&bytes), 1) else { return };
+    let threads = threads_for(&bytes);
     for (name, source) in pieces(&bytes) {
-        let (again, other) = read(format, source, 3).expect("the same format");
+        let (again, other) = read(format, source, threads).expect("the same format");
         assert_eq!(reports, other, "{name}");
         assert!(output == again, "{name}: {} and {} bytes differ", output.len(), again.len());
     }
@@ -43,6 +45,10 @@ pub fn wrappers(data: &[u8]) {
     {
         assert!(output == expected, "{} bytes, but {} with another decoder", output.len(), expected.len());
     }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    seeds::corpus(&[".zst", ".xz", ".bz2", ".lz", ".lz4", ".Z"])
 }
 
 fn read(format: Format, source: Box<dyn Source>, threads: usize) -> Option<(Vec<u8>, Vec<LayerReport>)> {

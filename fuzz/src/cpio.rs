@@ -10,10 +10,11 @@ use veritar_io::{Chunk, Source, SplitSource};
 
 use crate::limits;
 use crate::pieces::{pieces, whole};
+use crate::seeds::{self, Seeds};
 
 /// Reads the input in pieces of any size. Entries, content and findings must always be the same, and every byte must be
 /// counted.
-pub fn cpio_frames(data: &[u8]) {
+pub(crate) fn cpio_frames(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     for salvage in [true, false] {
         let expected = walk(Box::new(SplitSource::split(bytes.clone(), &[usize::MAX])), salvage);
@@ -23,6 +24,10 @@ pub fn cpio_frames(data: &[u8]) {
     }
     // In memory, salvage looks further ahead.
     walk(whole(&bytes), true);
+}
+
+pub(crate) fn seeds() -> Seeds {
+    seeds::own("cpio_frames")
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -9,10 +9,11 @@ use veritar_io::Source;
 
 use crate::limits;
 use crate::pieces::{Random, pieces, whole};
+use crate::seeds::{self, Seeds};
 
 /// Decodes gzip in pieces of any size. Output and report must always be the same. If the stream is valid, flate2 must
 /// return the same output.
-pub fn gzip(data: &[u8]) {
+pub(crate) fn gzip(data: &[u8]) {
     let (bytes, content) = stream(data);
     let bytes = Bytes::from(bytes);
     let (output, reports) = read(whole(&bytes));
@@ -34,6 +35,14 @@ pub fn gzip(data: &[u8]) {
         flate2::bufread::MultiGzDecoder::new(&bytes[..]).read_to_end(&mut expected).expect("flate2 reads it");
         assert!(output == expected, "{} bytes, but {} with flate2", output.len(), expected.len());
     }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let text = b"salt and pepper\n".repeat(20);
+    let deflated = veritar_testkit::gzip(&text).split_off(10);
+    let to_wrap = seeds::with_endings(&[deflated], &[[2]]);
+    let to_compress = seeds::with_endings(&[text], &[[3], [0xC7]]);
+    [seeds::corpus(&[".gz", ".tgz"]), to_wrap, to_compress].concat()
 }
 
 fn read(source: Box<dyn Source>) -> (Vec<u8>, Vec<LayerReport>) {

@@ -3,19 +3,20 @@
 use veritar_probe::{Probe, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 
 use crate::limits;
+use crate::pieces::slices;
 
 /// Probes the input in pieces of several sizes, which must give the same result. Then drops a probe before the end of
 /// its input, which must not block.
-pub fn probe_nested(data: &[u8]) {
+pub(crate) fn probe_nested(data: &[u8]) {
     let settings = ProbeSettings::from([
         ("entries".to_owned(), vec!["3".to_owned()]),
         ("required".to_owned(), vec!["a".to_owned(), "./b/c".to_owned()]),
     ]);
-    let whole = run_probe(start(data, &settings), data, data.len().max(1));
-    for size in [1, 7, 511, 4096] {
-        let result = run_probe(start(data, &settings), data, size);
-        assert_eq!(whole.faults(), result.faults(), "in pieces of {size}");
-        assert_eq!(whole.facts(), result.facts(), "in pieces of {size}");
+    let whole = run_probe(start(data, &settings), data.chunks(data.len().max(1)).collect());
+    for pieces in slices(data) {
+        let result = run_probe(start(data, &settings), pieces);
+        assert_eq!(whole.faults(), result.faults());
+        assert_eq!(whole.facts(), result.facts());
     }
     let mut probe = start(data, &settings);
     probe.update(&data[..data.len() / 2]);
@@ -33,7 +34,9 @@ fn start(data: &[u8], settings: &ProbeSettings) -> Box<dyn Probe> {
     })
 }
 
-fn run_probe(mut probe: Box<dyn Probe>, data: &[u8], size: usize) -> ProbeResult {
-    data.chunks(size).for_each(|piece| probe.update(piece));
+fn run_probe(mut probe: Box<dyn Probe>, pieces: Vec<&[u8]>) -> ProbeResult {
+    for piece in pieces {
+        probe.update(piece);
+    }
     probe.finish()
 }

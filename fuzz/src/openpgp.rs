@@ -1,207 +1,114 @@
-//! OpenPGP: arbitrary packets, encrypted messages and armor.
+//! OpenPGP: arbitrary packets, encrypted messages, signatures and armor.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use cfb_mode::BufEncryptor;
-use cfb_mode::cipher::KeyIvInit as _;
-use sequoia_openpgp::crypto::SessionKey;
-use sequoia_openpgp::crypto::aead::{SEIPv2Schedule, Schedule as _};
-use sequoia_openpgp::types::{AEADAlgorithm, SymmetricAlgorithm};
-use sha1::Digest as _;
 use veritar_core::code::{self, OPENPGP_ARMOR_NO_CHECKSUM, OPENPGP_LEADING};
-use veritar_core::{Depth, KnownSecrets, Secret};
+use veritar_core::{Depth, KnownSecrets, Limits, Secret};
 use veritar_envelope::{
-    Format, Integrity, LayerReport, MessageEncoding, OpenedLayer, TrustPolicy, detect_message, open_openpgp,
+    DetachedSignatures, Format, Integrity, LayerReport, MessageEncoding, OpenedLayer, SignatureResult, TrustPolicy,
+    detect_message, has_secret_key, has_unknown_key, open_openpgp, public_certificates,
 };
 use veritar_io::Source;
 
 use crate::gzip::drain;
-use crate::limits;
-use crate::pieces::{Random, pieces, whole};
+use crate::openpgp_messages::{
+    ARMOR_CHECKSUM, Encryption, PASSPHRASE, Style, add_armor, encrypt, forge, literal, own_secrets,
+};
+use crate::pieces::{THREADS, pieces, slices, whole};
+use crate::seeds::{self, Seeds};
+use crate::{CORPUS_PASSPHRASE, limits};
 
-/// The passphrase of the messages that this module encrypts. Arbitrary messages are read without a passphrase, because
-/// each attempt could hash 65 MB.
-const PASSPHRASE: &[u8] = b"passphrase";
+// These files have one key, which has made the signatures in the seeds and is their recipient. The passphrase of the
+// corpus unlocks the last file.
+const PUBLIC_KEY_FILE: &[u8] = include_bytes!("../seeds/openpgp/key-public.pgp");
+const SECRET_KEY_FILE: &[u8] = include_bytes!("../seeds/openpgp/key-secret.pgp");
+const LOCKED_KEY_FILE: &[u8] = include_bytes!("../seeds/openpgp/key-locked.pgp");
 
-/// The session key of all messages that this module encrypts, except SEIPD v1 and packet 9: their key is the hash of
-/// the passphrase.
-const SESSION_KEY: [u8; 16] = [3, 10, 17, 24, 31, 38, 45, 52, 59, 66, 73, 80, 87, 94, 101, 108];
+/// The content that `seeds/openpgp/detached.sig` signs.
+const SIGNED_TEXT: &[u8] = b"line one\r\nline two\n";
 
-/// SKESK version 4, AES-128, simple S2K with SHA-256.
-const SKESK_4: &[u8] = &[0xC3, 4, 4, 7, 0, 8];
+// The input ends with three bytes: one of these forms, the bits of a `Style`, and the options of a `Reader`.
+const MESSAGE: u8 = 0;
+const PACKETS_TO_ENCRYPT: u8 = 1;
+const PACKETS_TO_FORGE: u8 = 2;
+const KEY_OR_SIGNATURE: u8 = 3;
+const FORMS: u8 = 4;
 
-/// SKESK of version 5 and of version 6, AES-128 in OCB mode, 1,024 octets of SHA-256.
-const SKESK_5: &[u8] = &[
-    0xC3, 0x3D, 0x05, 0x07, 0x02, 0x03, 0x08, 0x73, 0x61, 0x6C, 0x74, 0x73, 0x61, 0x6C, 0x74, 0x00, 0x74, 0x68, 0x69,
-    0x72, 0x74, 0x79, 0x2D, 0x74, 0x77, 0x6F, 0x20, 0x62, 0x79, 0x74, 0x65, 0xC9, 0xA6, 0xD7, 0xF3, 0x64, 0xB3, 0x96,
-    0x5E, 0x8B, 0xD1, 0xE0, 0xF1, 0x26, 0xD8, 0xD1, 0x7A, 0x86, 0xEB, 0x98, 0x14, 0x2D, 0xA4, 0x52, 0xD6, 0xAC, 0x76,
-    0xBF, 0x72, 0x6D, 0x9B, 0xED, 0x1F,
-];
-const SKESK_6: &[u8] = &[
-    0xC3, 0x3F, 0x06, 0x1D, 0x07, 0x02, 0x0B, 0x03, 0x08, 0x73, 0x61, 0x6C, 0x74, 0x73, 0x61, 0x6C, 0x74, 0x00, 0x74,
-    0x68, 0x69, 0x72, 0x74, 0x79, 0x2D, 0x74, 0x77, 0x6F, 0x20, 0x62, 0x79, 0x74, 0x65, 0x48, 0xCC, 0x4C, 0x79, 0xCA,
-    0x26, 0x39, 0xFF, 0x43, 0x49, 0x92, 0x11, 0x64, 0x19, 0x42, 0x53, 0x28, 0x3E, 0x61, 0xA0, 0x07, 0x1D, 0xFB, 0x64,
-    0x38, 0x38, 0x0C, 0x65, 0xEB, 0xBD, 0xE3, 0xA1,
-];
+// These are the bits of the options. Two of them together select the secrets.
+const THREADED: u8 = 1;
+const UNAUTHENTICATED: u8 = 2;
+const CERTIFICATE: u8 = 4;
+const SECRET_KEY: u8 = 8;
+const LOCKED_KEY: u8 = 16;
+const LOCKED_KEY_WITH_WRONG_PASSPHRASE: u8 = 24;
+const SECRET_BITS: u8 = 24;
 
-/// Types of encrypted packets.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Encryption {
-    /// SEIPD version 1, with a SHA-1 checksum.
-    Seipd1,
-    /// Packet 9, without integrity protection.
-    Unprotected,
-    /// Packet 20 of GnuPG, with authenticated chunks.
-    GnupgAead,
-    /// SEIPD version 2, with authenticated chunks.
-    Seipd2,
-}
-
-/// Decrypts a message in pieces of any size. Output and report must always be the same. Half of the inputs are read as
-/// they are, the others are encrypted first. Encrypted messages must be verified; if they were forged, nothing may be
-/// reported about their content.
-pub fn openpgp(data: &[u8]) {
-    let Some((mode, rest)) = data.split_last() else { return };
-    if *mode & 1 == 0 {
-        let (_, report) = decrypt(&Bytes::copy_from_slice(data));
-        assert_eq!(report.input_bytes, data.len() as u64);
-        return;
-    }
-    let encryption = [Encryption::Seipd1, Encryption::Seipd2, Encryption::GnupgAead, Encryption::Unprotected]
-        [usize::from(*mode >> 4 & 3)];
-    let forged = *mode & 6 == 6;
-    let (_, report) = decrypt(&Bytes::from(encrypt(rest, *mode, encryption, forged)));
-    let integrity = match encryption {
-        Encryption::Unprotected => Integrity::Absent,
-        _ if forged => Integrity::Failed,
-        _ => Integrity::Verified,
-    };
-    assert_eq!(report.integrity, integrity, "{:?}", report.findings);
-    if encryption == Encryption::Unprotected {
-        assert!(!report.authenticated);
-        assert!(report.findings.iter().any(|finding| finding.code == &code::OPENPGP_NO_INTEGRITY));
-    } else if forged {
-        let allowed = [&code::OPENPGP_WEAK_S2K, &code::OPENPGP_INTEGRITY, &code::OPENPGP_SHORT_PARTIAL];
-        assert!(report.findings.iter().all(|finding| allowed.contains(&finding.code)), "{:?}", report.findings);
-        let allowed = ["cipher", "aead", "s2k", "session-keys", "packet", "framing"];
-        assert!(report.details.iter().all(|(name, _)| allowed.contains(name)), "{:?}", report.details);
-    }
-}
-
-/// Encrypts packets with AES-128, in partial lengths if `mode` has that bit, and flips a bit of a forged message.
-fn encrypt(packets: &[u8], mode: u8, encryption: Encryption, forged: bool) -> Vec<u8> {
-    let (skesk, tag, fixed, mut body) = match encryption {
-        Encryption::Seipd1 => (SKESK_4, 0xD2, 1, seipd1_body(packets)),
-        Encryption::Unprotected => (SKESK_4, 0xC9, 0, unprotected_body(packets)),
-        Encryption::GnupgAead => (SKESK_5, 0xD4, 4, aead_body(packets, 0xD4)),
-        Encryption::Seipd2 => (SKESK_6, 0xD2, 4, aead_body(packets, 0xD2)),
-    };
-    if forged {
-        // Not in the random prefix: only the checksum covers it.
-        let from = if encryption == Encryption::Seipd1 { 19 } else { fixed };
-        let at = from + Random::from(packets).below(body.len() - from);
-        body[at] ^= 1;
-    }
-    let mut message = [skesk, &[tag]].concat();
-    let mut rest = body.as_slice();
-    while mode & 8 != 0 && rest.len() > 512 {
-        let power = (9 + (mode >> 6)).min(rest.len().ilog2() as u8);
-        let (chunk, after) = rest.split_at(1 << power);
-        message.push(224 + power);
-        message.extend_from_slice(chunk);
-        rest = after;
-    }
-    message.push(255);
-    message.extend_from_slice(&(rest.len() as u32).to_be_bytes());
-    message.extend_from_slice(rest);
-    message
-}
-
-fn prefix() -> Vec<u8> {
-    let mut prefix: Vec<u8> = (0..16).map(|index| index * 11 + 5).collect();
-    prefix.extend_from_within(14..);
-    prefix
-}
-
-fn cfb(before: &[u8], bytes: &mut [u8]) {
-    let key = sha2::Sha256::digest(PASSPHRASE);
-    BufEncryptor::<aes::Aes128>::new_from_slices(&key[..16], before).expect("16 bytes each").encrypt(bytes);
-}
-
-/// The body of SEIPD v1.
-fn seipd1_body(packets: &[u8]) -> Vec<u8> {
-    let mut body = [&prefix(), packets, &[0xD3, 0x14]].concat();
-    body.extend_from_slice(&sha1::Sha1::digest(&body));
-    cfb(&[0; 16], &mut body);
-    body.insert(0, 1);
-    body
-}
-
-/// The body of packet 9. The cipher is reset after the prefix.
-fn unprotected_body(packets: &[u8]) -> Vec<u8> {
-    let (mut prefix, mut packets) = (prefix(), packets.to_vec());
-    cfb(&[0; 16], &mut prefix);
-    cfb(&prefix[2..], &mut packets);
-    [prefix, packets].concat()
-}
-
-/// The body of SEIPD v2 or of packet 20, in chunks of 64 bytes. The length of the content selects the AEAD mode.
-fn aead_body(packets: &[u8], tag: u8) -> Vec<u8> {
-    let aes = SymmetricAlgorithm::AES128;
-    let mode = AEADAlgorithm::from(1 + (packets.len() % 3) as u8);
-    let fields = [if tag == 0xD2 { 2 } else { 1 }, aes.into(), mode.into(), 0];
-    let mut body = fields.to_vec();
-    let key = SessionKey::from(&SESSION_KEY[..]);
-    let seed = &b"thirty-two bytes of salt, always"[..if tag == 0xD2 { 32 } else { mode.nonce_size().expect("known") }];
-    body.extend_from_slice(seed);
-    let schedule = SEIPv2Schedule::new(&key, aes, mode, 64, seed).expect("known");
-    let mut seal = |index: u64, length: Option<u64>, chunk: &[u8]| {
-        let mut sealed = vec![0; chunk.len() + 16];
-        let mut seal = |key: &SessionKey, nonce: &[u8], associated_data: &[u8]| {
-            mode.context(aes, key, associated_data, nonce)?.for_encryption()?.encrypt_seal(&mut sealed, chunk)
-        };
-        match (tag, length) {
-            (0xD2, None) => schedule.chunk(index, &mut seal),
-            (0xD2, Some(length)) => schedule.finalizer(index, length, &mut seal),
-            _ => {
-                let mut nonce = seed.to_vec();
-                let eight = nonce.len() - 8;
-                nonce[eight..].iter_mut().zip(index.to_be_bytes()).for_each(|(octet, index)| *octet ^= index);
-                let length = length.map(u64::to_be_bytes);
-                let length = length.as_ref().map_or(&[][..], |length| length);
-                seal(&key, &nonce, &[&[tag][..], &fields, &index.to_be_bytes(), length].concat())
-            }
+/// Reads a message in pieces of any size. Output and report must always be the same. A message that was encrypted here
+/// must be verified. If it was forged, nothing may be reported about its content.
+pub(crate) fn openpgp(data: &[u8]) {
+    let Some((body, &[form, style, options])) = data.split_last_chunk::<3>() else { return };
+    let style = Style::of(style);
+    match form % FORMS {
+        MESSAGE => {
+            let reader = Reader::new(options, selected_secrets(options, body));
+            let (_, report) = reader.read_in_any_split(body);
+            assert_eq!(report.input_bytes, body.len() as u64);
         }
-        .expect("cipher and mode are compatible");
-        body.extend_from_slice(&sealed);
-    };
-    let chunks = packets.chunks(64);
-    let count = chunks.len() as u64;
-    for (index, chunk) in chunks.enumerate() {
-        seal(index as u64, None, chunk);
+        PACKETS_TO_ENCRYPT => check_own_message(&encrypt(body, style), style, options, Integrity::Verified),
+        PACKETS_TO_FORGE => check_own_message(&forge(body, style), style, options, Integrity::Failed),
+        _ => check_key_or_signature(body),
     }
-    seal(count, Some(packets.len() as u64), &[]);
-    body
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let own = seeds::files("fuzz/seeds/openpgp", &[".pgp"]);
+    let own_endings = [[MESSAGE, 0, 0], [MESSAGE, 0, CERTIFICATE | SECRET_KEY], [MESSAGE, 0, LOCKED_KEY]];
+    let corpus = seeds::corpus(&[".pgp", ".gpg", ".signed", ".sig"]);
+    let corpus_endings = [[MESSAGE, 0, SECRET_KEY | THREADED], [MESSAGE, 0, SECRET_KEY | UNAUTHENTICATED]];
+    let keys = seeds::files("fuzz/seeds/openpgp", &["key-public.pgp", "key-secret.pgp", ".sig"]);
+    let mut all = [
+        seeds::with_endings(&own, &own_endings),
+        seeds::with_endings(&corpus, &corpus_endings),
+        seeds::with_endings(&keys, &[[KEY_OR_SIGNATURE, 0, 0]]),
+    ]
+    .concat();
+
+    let plain = seeds::files("fuzz/seeds/openpgp", &["signed.pgp", "zlib.pgp"]);
+    let two_parts = literal(&[7; 600], Some(9));
+    for style in 0..8 {
+        all.extend(seeds::with_endings(
+            &plain,
+            &[[PACKETS_TO_ENCRYPT, style, CERTIFICATE], [PACKETS_TO_FORGE, style, 0]],
+        ));
+        let message = encrypt(&two_parts, Style::of(style));
+        all.extend(seeds::with_endings(
+            &[message],
+            &[[MESSAGE, 0, LOCKED_KEY_WITH_WRONG_PASSPHRASE | UNAUTHENTICATED]],
+        ));
+    }
+
+    let three_chunks = literal(&[7; 13_000], None);
+    let seipd2 = 1 | Style::LARGE_CHUNKS;
+    let threaded = [[PACKETS_TO_ENCRYPT, seipd2, THREADED], [PACKETS_TO_FORGE, seipd2, THREADED]];
+    all.extend(seeds::with_endings(&[three_chunks], &threaded));
+    all
 }
 
 /// Reads armor with any text around it, in pieces of any size. A valid message must give the same result with armor as
-/// without.
-pub fn armor(data: &[u8]) {
+/// without. The last byte selects the form of the input, and the variant of the armor.
+pub(crate) fn armor(data: &[u8]) {
     let Some((mode, rest)) = data.split_last() else { return };
+    let reader = Reader::default();
     if *mode & 1 == 0 {
-        let text = [b"-----BEGIN PGP MESSAGE-----\n".as_slice(), rest].concat();
-        decrypt(&Bytes::from(if *mode & 2 == 0 { text } else { data.to_vec() }));
+        let begin_line = if *mode & 2 == 0 { "-----BEGIN PGP MESSAGE-----\n" } else { "" };
+        reader.read_in_any_split(&[begin_line.as_bytes(), rest].concat());
         return;
     }
-    // `read` only knows the passphrase if a message begins with a packet of this module, which armor hides.
-    let is_own_message = [SKESK_4, SKESK_5, SKESK_6].iter().any(|skesk| rest.starts_with(skesk));
-    if is_own_message || detect_message(rest) != Some(MessageEncoding::Binary) {
+    if detect_message(rest) != Some(MessageEncoding::Binary) {
         return;
     }
-    let (output, mut report) = decrypt(&Bytes::copy_from_slice(rest));
-    let text = add_armor(rest, *mode);
-    let (again, mut other) = decrypt(&Bytes::from(text));
+
+    let (output, mut report) = reader.read_in_any_split(rest);
+    let (again, mut other) = reader.read_in_any_split(&add_armor(rest, *mode));
     assert!(output == again, "{} bytes, but {} with armor", output.len(), again.len());
     assert_eq!(other.details.pop().map(|(name, _)| name), Some("armor"));
     // Text before the armor and a missing checksum are reported; there may be no other difference.
@@ -211,70 +118,141 @@ pub fn armor(data: &[u8]) {
     assert_eq!(report, other);
 }
 
-/// Decrypts a message in pieces of several sizes, which must give the same output and report.
-fn decrypt(bytes: &Bytes) -> (Vec<u8>, LayerReport) {
-    let (output, mut reports) = read(whole(bytes), 1);
-    for (name, source) in pieces(bytes) {
-        let (again, other) = read(source, 3);
-        assert_eq!(reports, other, "{name}");
-        assert!(output == again, "{name}: {} and {} bytes differ", output.len(), again.len());
+pub(crate) fn armor_seeds() -> Seeds {
+    let messages = seeds::files("fuzz/seeds/openpgp", &["signed.pgp", "zlib.pgp", "to-key.pgp"]);
+    let mut texts = seeds::corpus(&[".asc"]);
+    for message in &messages {
+        texts.push([add_armor(message, ARMOR_CHECKSUM | 8), b"\nmore text\n".to_vec()].concat());
     }
-    let report = reports.pop().expect("one report");
-    assert!(reports.is_empty());
-    assert_eq!(report.format, Format::OpenPgp);
-    assert_eq!(report.output_bytes, output.len() as u64);
-    (output, report)
+    [seeds::with_endings(&texts, &[[2]]), seeds::with_endings(&messages, &[[1], [63]])].concat()
 }
 
-fn read(mut source: Box<dyn Source>, threads: usize) -> (Vec<u8>, Vec<LayerReport>) {
-    let head = source.peek(SKESK_6.len() + 1).expect("memory can be read");
-    let is_own_message = [SKESK_4, SKESK_5, SKESK_6].iter().any(|skesk| head.starts_with(skesk));
-    // Unauthenticated content is only read from the unprotected messages of this module.
-    let trust = TrustPolicy { allow_unauthenticated: head.get(SKESK_4.len()) == Some(&0xC9), ..TrustPolicy::default() };
-    let layer = Box::new(source);
-    // Only the messages of this module are known to have a cheap key derivation.
-    let mut secrets = KnownSecrets::default();
-    if is_own_message {
-        secrets.passphrases.push(Secret::new(PASSPHRASE.to_vec()));
-    }
-    match open_openpgp(layer, Depth::default(), &limits(), &trust, &mut secrets, threads).expect("memory can be read") {
-        OpenedLayer::Readable(layer) => drain(layer),
-        OpenedLayer::Unreadable(reports) => (Vec::new(), reports),
-    }
+/// Whether trying a passphrase on `file` may take a tenth of a second, as it does for a message by gpg.
+pub(crate) fn may_derive_slowly(file: &[u8]) -> bool {
+    const SEARCHED_BYTES: usize = 256;
+    /// This encoded count stands for hashing 256 KiB.
+    const MAX_QUICK_COUNT: u8 = 0x80;
+
+    // An iterated S2K specifier consists of its type, a hash algorithm, eight bytes of salt and the count.
+    let is_slow = |specifier: &[u8]| matches!(specifier, [3, 1..=3 | 8..=14, .., count] if *count > MAX_QUICK_COUNT);
+    let head = &file[..file.len().min(SEARCHED_BYTES)];
+    head.windows(11).any(is_slow) || detect_message(file) == Some(MessageEncoding::Armored)
 }
 
-/// Adds armor, in one of the variants that programs write.
-fn add_armor(bytes: &[u8], mode: u8) -> Vec<u8> {
-    let mut random = Random::from(bytes);
-    let end = if mode & 2 == 0 { "\n" } else { "\r\n" };
-    let mut text = String::new();
-    if mode & 4 != 0 {
-        text += &format!("some text{end}and more{end}");
-    }
-    text += &format!("-----BEGIN PGP MESSAGE-----{end}");
-    if mode & 8 != 0 {
-        text += &format!("Version: 1{end}Comment: a: b{end}");
-    }
-    text += end;
-    let digits = STANDARD.encode(bytes);
-    let width = if mode & 16 == 0 { 64 } else { 1 + random.below(100) };
-    for line in digits.as_bytes().chunks(width) {
-        text += &String::from_utf8_lossy(line);
-        text += end;
-    }
-    if mode & 32 != 0 {
-        let crc = crc24(bytes).to_be_bytes();
-        text += &format!("={}{end}", STANDARD.encode(&crc[1..]));
-    }
-    text += &format!("-----END PGP MESSAGE-----{end}");
-    text.into_bytes()
-}
-
-/// The CRC-24 of RFC 9580, section 6.1.1.
-fn crc24(bytes: &[u8]) -> u32 {
-    bytes.iter().fold(0x00B7_04CE, |crc, byte| {
-        (0..8).fold(crc ^ u32::from(*byte) << 16, |crc, _| {
-            if crc & 0x80_0000 == 0 { crc << 1 } else { (crc << 1 ^ 0x0186_4CFB) & 0x00FF_FFFF }
-        })
+/// Allows a few attempts to find a key, because each of them is quick.
+pub(crate) fn openpgp_limits() -> Limits {
+    limits().adjusted(|limits| {
+        limits.openpgp_session_keys = 4;
+        limits.openpgp_chunk_bytes = 1 << 20;
+        limits.argon2_bytes = 64 << 10;
     })
+}
+
+#[derive(Default)]
+pub(crate) struct Reader {
+    pub(crate) secrets: KnownSecrets,
+    pub(crate) trust: TrustPolicy,
+    /// Whether a message in pieces is read on several threads.
+    pub(crate) is_threaded: bool,
+}
+
+impl Reader {
+    fn new(options: u8, secrets: KnownSecrets) -> Self {
+        let certificates = if options & CERTIFICATE == 0 { Vec::new() } else { vec![PUBLIC_KEY_FILE.to_vec()] };
+        let allow_unauthenticated = options & UNAUTHENTICATED != 0;
+        let trust = TrustPolicy { allow_unauthenticated, certificates: certificates.into() };
+        Self { secrets, trust, is_threaded: options & THREADED != 0 }
+    }
+
+    pub(crate) fn read(&self, source: Box<dyn Source>, threads: usize) -> (Vec<u8>, LayerReport) {
+        let mut secrets = self.secrets.clone();
+        let opened =
+            open_openpgp(Box::new(source), Depth::default(), &openpgp_limits(), &self.trust, &mut secrets, threads);
+        let (output, mut reports) = match opened.expect("memory can be read") {
+            OpenedLayer::Readable(layer) => drain(layer),
+            OpenedLayer::Unreadable(reports) => (Vec::new(), reports),
+        };
+
+        let report = reports.pop().expect("one report");
+        assert!(reports.is_empty());
+        assert_eq!(report.format, Format::OpenPgp);
+        assert_eq!(report.output_bytes, output.len() as u64);
+        (output, report)
+    }
+
+    /// Returns the output and the report, which must not depend on the sizes of the pieces or on the threads.
+    fn read_in_any_split(&self, message: &[u8]) -> (Vec<u8>, LayerReport) {
+        let bytes = Bytes::copy_from_slice(message);
+        let (output, report) = self.read(whole(&bytes), 1);
+        for (name, source) in pieces(&bytes) {
+            let (again, other) = self.read(source, if self.is_threaded { THREADS } else { 1 });
+            assert_eq!(report, other, "{name}");
+            assert!(output == again, "{name}: {} and {} bytes differ", output.len(), again.len());
+        }
+        (output, report)
+    }
+}
+
+fn selected_secrets(options: u8, message: &[u8]) -> KnownSecrets {
+    let (mut passphrases, key_files) = match options & SECRET_BITS {
+        SECRET_KEY => (vec![CORPUS_PASSPHRASE], vec![SECRET_KEY_FILE]),
+        LOCKED_KEY => (vec![PASSPHRASE, CORPUS_PASSPHRASE], vec![LOCKED_KEY_FILE, PUBLIC_KEY_FILE]),
+        LOCKED_KEY_WITH_WRONG_PASSPHRASE => (vec![PASSPHRASE], vec![LOCKED_KEY_FILE]),
+        _ => (Vec::new(), Vec::new()),
+    };
+    if may_derive_slowly(message) {
+        passphrases.clear();
+    }
+    KnownSecrets {
+        passphrases: to_secrets(&passphrases),
+        secret_keys: to_secrets(&key_files),
+        ..KnownSecrets::default()
+    }
+}
+
+fn to_secrets(values: &[&[u8]]) -> Vec<Secret> {
+    values.iter().map(|value| Secret::new(value.to_vec())).collect()
+}
+
+/// `expected` is the result of the integrity check, if this style of message has one.
+fn check_own_message(message: &[u8], style: Style, options: u8, expected: Integrity) {
+    let is_unprotected = style.encryption == Encryption::Unprotected;
+    let mut reader = Reader::new(options, own_secrets());
+    // Otherwise, a forged SEIPD v1 packet could pass for one without an integrity check.
+    reader.trust.allow_unauthenticated = is_unprotected;
+    let (_, report) = reader.read_in_any_split(message);
+
+    if is_unprotected {
+        assert_eq!(report.integrity, Integrity::Absent, "{:?}", report.findings);
+        assert!(!report.authenticated);
+        assert!(report.findings.iter().any(|finding| finding.code == &code::OPENPGP_NO_INTEGRITY));
+        return;
+    }
+    assert_eq!(report.integrity, expected, "{:?}", report.findings);
+    if expected == Integrity::Failed {
+        let allowed = [&code::OPENPGP_WEAK_S2K, &code::OPENPGP_INTEGRITY, &code::OPENPGP_SHORT_PARTIAL];
+        assert!(report.findings.iter().all(|finding| allowed.contains(&finding.code)), "{:?}", report.findings);
+        let allowed = ["cipher", "aead", "s2k", "session-keys", "packet", "framing"];
+        assert!(report.details.iter().all(|(name, _)| allowed.contains(name)), "{:?}", report.details);
+    }
+}
+
+/// The public part of a key file must have no secret key, and detached signatures must not depend on the sizes of the
+/// pieces.
+fn check_key_or_signature(file: &[u8]) {
+    let _ = has_unknown_key(file);
+    assert!(!has_secret_key(&Secret::new(public_certificates(file))));
+
+    let expected = verify_detached(file, &[SIGNED_TEXT]);
+    for pieces in slices(SIGNED_TEXT) {
+        assert_eq!(expected, verify_detached(file, &pieces));
+    }
+}
+
+fn verify_detached(file: &[u8], pieces: &[&[u8]]) -> Option<Vec<SignatureResult>> {
+    let mut signatures = DetachedSignatures::parse(file, &[PUBLIC_KEY_FILE.to_vec()])?;
+    for piece in pieces {
+        signatures.update(piece);
+    }
+    Some(signatures.verify())
 }

@@ -2,13 +2,21 @@
 
 use std::io::Cursor;
 
+use tempfile::TempDir;
 use veritar_core::{ChecksumAlgorithm, Limits};
 use veritar_io::ArchivePath;
 use veritar_probe::{ChecksumAlgorithms, ChecksumHasher};
 use veritar_verify::Parity;
 
+use crate::seeds::{self, Seeds};
+
 const MAGIC: &[u8] = b"PAR2\0PKT";
 const GROWTH_BYTES: u64 = 1 << 20;
+
+thread_local! {
+    /// All inputs share one directory, because creating it takes longer than most repairs.
+    static PARENT: TempDir = tempfile::tempdir().expect("a temporary directory");
+}
 
 fn md5(bytes: &[u8]) -> Vec<u8> {
     let mut hasher = ChecksumHasher::new(ChecksumAlgorithms::default().with(ChecksumAlgorithm::Md5));
@@ -35,11 +43,10 @@ fn with_checksums(packets: &[u8]) -> Vec<u8> {
 
 /// Repairs an archive. The input is that archive, followed by its PAR2 packets. A copy of the archive is another file
 /// that the set may cover.
-pub fn par2(data: &[u8]) {
+pub(crate) fn par2(data: &[u8]) {
     let (archive, packets) = data.split_at(packet_starts(data).first().copied().unwrap_or(data.len()));
-    let parent = tempfile::tempdir().expect("a temporary directory");
     // PAR2 files are also searched for in the directories above the archive.
-    let directory = parent.path().join("1/2/3");
+    let directory = PARENT.with(|parent| parent.path().join("1/2/3"));
     std::fs::create_dir_all(&directory).expect("a temporary directory");
     for (name, content) in [("a.tar", archive), ("b.tar", archive), ("a.tar.par2", &with_checksums(packets))] {
         std::fs::write(directory.join(name), content).expect("a temporary file");
@@ -58,4 +65,8 @@ pub fn par2(data: &[u8]) {
         let digest = md5(&restored);
         assert!(with_checksums(packets).windows(16).any(|stated| stated == digest), "no packet has its MD5");
     }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    seeds::own("par2")
 }

@@ -12,13 +12,14 @@ use veritar_probe::{
 };
 
 use crate::pieces::Random;
+use crate::seeds::{self, Seeds};
 
 /// 2030-01-01.
 const RESTORE_TIME: i64 = 1_893_456_000;
 
 /// Runs both probes. Their results must not depend on the sizes of the pieces, and valid DER must give the same result
 /// in PEM. Comparing any keys and certificates must not panic.
-pub fn probe_pki(data: &[u8]) {
+pub(crate) fn probe_pki(data: &[u8]) {
     let mut random = Random::from(data);
     for (name, label) in [("private-key", "PRIVATE KEY"), ("certificate", "CERTIFICATE")] {
         let result = run_probe(name, data, data.len().max(1));
@@ -50,6 +51,17 @@ pub fn probe_pki(data: &[u8]) {
             assert_eq!(without_encoding(&armored), without_encoding(&result), "{name}");
         }
     }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let pem = seeds::files("tests/data/parts/pki", &[".pem"]);
+    let der: Seeds = pem.iter().filter_map(|file| to_der(file)).collect();
+    [pem, der].concat()
+}
+
+fn to_der(pem: &[u8]) -> Option<Vec<u8>> {
+    let digits: String = std::str::from_utf8(pem).ok()?.lines().filter(|line| !line.starts_with('-')).collect();
+    base64::engine::general_purpose::STANDARD.decode(digits).ok()
 }
 
 fn codes<'a>(faults: impl Iterator<Item = &'a ContentFault>) -> Vec<&'static str> {

@@ -4,6 +4,7 @@ use veritar_core::{Limits, Secret};
 use veritar_probe::{Evidence, NodeFiles, ProbeInput, ProbeResult, ProbeSettings, check_node, find_probe};
 
 use crate::pieces::Random;
+use crate::seeds::{self, Seeds};
 
 const LOG: &str = "raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal";
 const SNAPSHOT: &str = "raft/snap-v3-encrypted/0000000000000001-0000000000000001.snap";
@@ -12,7 +13,7 @@ const UNLOCK: &str = "SWMKEY-1-Hq1TLyTxex4kwbp0TIQduzr40OtMifPuUK1JkB7pNig";
 
 /// Probes the input as a log, a snapshot and a key file, unchanged or as records with valid checksums. The results must
 /// not depend on the sizes of the pieces, no valid checksum may be reported, and comparing the results must not panic.
-pub fn probe_raft(data: &[u8]) {
+pub(crate) fn probe_raft(data: &[u8]) {
     let (framed, content) = data.split_last().map_or((false, data), |(mode, data)| (mode & 1 == 1, data));
     let (log, snapshot) = if framed { frame(content) } else { (content.to_vec(), content.to_vec()) };
     let results = [
@@ -39,6 +40,14 @@ pub fn probe_raft(data: &[u8]) {
     check_node(&files(Vec::new(), snapshots.clone(), keys.clone()), &unlock);
     let comparison = check_node(&files(logs, snapshots, keys), &unlock);
     assert!(comparison.faults.iter().all(|(_, fault)| !fault.message.is_empty()));
+}
+
+pub(crate) fn seeds() -> Seeds {
+    let mut files = Vec::new();
+    for archive in seeds::files("corpus/good", &[".tgz"]) {
+        files.extend(seeds::members(flate2::read::GzDecoder::new(archive.as_slice()), &[".wal", ".snap", ".key"]));
+    }
+    seeds::with_endings(&files, &[[0], [1]])
 }
 
 fn run_probe(name: &str, path: &str, content: &[u8]) -> ProbeResult {

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use veritar_core::{Depth, Entry, EntryKind, Limits};
 use veritar_rule::{ArchiveFacts, EndMarker, RuleEvaluator, RuleSelection, parse_rules};
 
+use crate::seeds::{self, Seeds};
+
 /// Parses the input as a rule file. Errors must have a message, and evaluating accepted rules must not panic.
-pub fn rule_file(data: &[u8]) {
+pub(crate) fn rule_file(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
     let limits = Limits::default();
     let set = match parse_rules("fuzz.toml", text, &limits) {
@@ -37,6 +39,10 @@ pub fn rule_file(data: &[u8]) {
         });
         assert!(selection == RuleSelection::Auto || evaluation.rule_sets.len() == 1);
     }
+}
+
+pub(crate) fn seeds() -> Seeds {
+    seeds::files("rules", &[".toml"])
 }
 
 const PATHS: &[&[u8]] = &[

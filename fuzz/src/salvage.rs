@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use veritar_archive::SkipAllSink;
 use veritar_archive::tar::RawHeader;
-use veritar_core::Limits;
+use veritar_core::{KnownSecrets, Limits};
 use veritar_envelope::{ArchiveFit, Effort, Proof, SalvageContext, Salvaged, TrustPolicy, Unwrapped, open_salvaged};
 use veritar_verify::{
     Archive, ArchiveReader, ExpectedMembers, ReadOptions, Recovered, assess_members, walk, write_salvaged_tar,
 };
 
 use crate::pieces::whole;
-use crate::{limits, secrets};
+use crate::{limits, secrets_for};
 
 const RATIO: u64 = 20;
 const TEMPORARY_BYTES: u64 = 1 << 20;
@@ -33,23 +33,43 @@ fn small_limits() -> Limits {
 }
 
 /// Salvages the input, and writes its members into a new tar.
-pub fn salvage(data: &[u8]) {
+pub(crate) fn salvage(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     check_budget(&bytes);
     check_new_tar(&bytes);
 }
 
+/// Returns a context for salvaging `file`, in which only a tar counts as content.
+pub(crate) fn salvage_context<'a>(
+    file: &[u8],
+    limits: &Limits,
+    trust: &'a TrustPolicy,
+    secrets: &'a mut KnownSecrets,
+) -> SalvageContext<'a> {
+    SalvageContext {
+        effort: Effort::new(file.len(), limits),
+        limits: limits.clone(),
+        trust,
+        secrets,
+        is_header: &is_tar_header,
+        is_content: &is_tar_header,
+        read_archive: &read_no_archive,
+    }
+}
+
+fn is_tar_header(bytes: &[u8]) -> bool {
+    RawHeader::is_header(bytes)
+}
+
+fn read_no_archive(_: &Bytes, _: &Limits) -> ArchiveFit {
+    ArchiveFit { is_intact: false, members: 0 }
+}
+
 fn check_budget(bytes: &Bytes) {
     let limits = small_limits();
-    let mut context = SalvageContext {
-        effort: Effort::new(bytes.len(), &limits),
-        limits: limits.clone(),
-        trust: &TrustPolicy { allow_unauthenticated: true, ..TrustPolicy::default() },
-        secrets: &mut secrets(),
-        is_header: &RawHeader::is_header,
-        is_content: &RawHeader::is_header,
-        read_archive: &|_, _| ArchiveFit { is_intact: false, members: 0 },
-    };
+    let trust = TrustPolicy { allow_unauthenticated: true, ..TrustPolicy::default() };
+    let mut secrets = secrets_for(bytes);
+    let mut context = salvage_context(bytes, &limits, &trust, &mut secrets);
     let file = Salvaged::from_file(bytes.clone(), Proof::default(), &limits);
     let max_content_bytes = TEMPORARY_BYTES + RATIO * bytes.len() as u64;
     let layer_count = match open_salvaged(file, &mut context).expect("memory can be read") {
@@ -69,7 +89,7 @@ fn check_budget(bytes: &Bytes) {
 
 fn check_new_tar(bytes: &Bytes) {
     let options = ReadOptions { limits: small_limits(), salvage: true, threads: 1, ..ReadOptions::default() };
-    let reader = ArchiveReader::open(Archive::from_source("", whole(bytes)), &options, &mut secrets());
+    let reader = ArchiveReader::open(Archive::from_source("", whole(bytes)), &options, &mut secrets_for(bytes));
     let reader = reader.expect("memory can be read");
     let Some(archive) = reader.salvaged() else { return };
     let assessment = assess_members(archive, &ExpectedMembers::default(), &options).expect("memory can be read");
@@ -77,6 +97,6 @@ fn check_new_tar(bytes: &Bytes) {
     let mut tar = Vec::new();
     let places = write_salvaged_tar(archive, &assessment, &options, &mut tar).expect("memory can be written");
     assert!(places.iter().filter_map(Recovered::member).count() <= assessment.members.len().max(1));
-    let written = walk(Archive::from_source("", whole(&tar.into())), SkipAllSink, &options, &mut secrets());
+    let written = walk(Archive::from_source("", whole(&tar.into())), SkipAllSink, &options, &mut secrets_for(bytes));
     drop(written.expect("every byte of the new tar is accounted for").settle());
 }

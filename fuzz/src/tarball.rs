@@ -4,52 +4,70 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use veritar_archive::tar::{ByteCounts, Frame, Parser, Step};
-use veritar_archive::{MemberAction, Sink, WalkOptions, WalkSummary, walk_tar};
+use veritar_archive::tar::write::write_sparse_header;
+use veritar_archive::tar::{ByteCounts, Frame, Parser, Step, VolumeHeader};
+use veritar_archive::{MemberAction, Sink, WalkOptions, WalkSummary, walk_open_ended_tar, walk_salvaged_tar, walk_tar};
 use veritar_core::code::Severity;
-use veritar_core::{Depth, Entry, EntryKind, Finding, normalized};
+use veritar_core::{Depth, Entry, EntryKind, Finding, Limits, normalized};
 use veritar_io::{Chunk, Source};
 
 use crate::limits;
 use crate::pieces::{pieces, whole};
 
-/// Reads the input in pieces of any size, and with the smallest buffer that the parser accepts. Entries, content and
-/// findings must always be the same, and the byte counts must add up to the size of the input.
-pub fn tar_frames(data: &[u8]) {
-    let bytes = Bytes::from(with_checksums(data));
-    for salvage in [true, false] {
-        let expected = walk(&mut *whole(&bytes), MemberAction::Read, salvage);
-        assert_eq!(expected.summary.counts.total_bytes(), bytes.len() as u64, "bytes are not accounted for");
-        for (name, mut source) in pieces(&bytes) {
-            assert_eq!(expected, walk(&mut *source, MemberAction::Read, salvage), "{name}, salvage: {salvage}");
-        }
-    }
-    let expected = walk(&mut *whole(&bytes), MemberAction::Read, false);
-    let skipped = walk(&mut *whole(&bytes), MemberAction::Skip, false);
-    assert_eq!((&expected.entries, &expected.findings), (&skipped.entries, &skipped.findings), "skipped");
-    assert_eq!(expected.summary, skipped.summary, "skipped");
-    let (counts, anomalies) = parse_with_smallest_buffer(&bytes);
-    assert_eq!(expected.summary.counts, counts, "smallest buffer");
-    // These findings come from the walk, not from the parser.
-    let is_from_walk = |finding: &&Finding| {
-        let id = finding.code.id;
-        id.starts_with("mangled/") || id.starts_with("source/") || id == "tar/incremental"
-    };
-    let from_walk = expected.findings.iter().filter(is_from_walk).count();
-    assert_eq!(expected.findings.len() - from_walk, anomalies, "smallest buffer");
+/// The ways to walk a tar.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Method {
+    Strict,
+    Salvaging,
+    /// The parser looks ahead, so the source must be in memory.
+    SalvagingInMemory,
+    OpenEnded,
+    /// The limits are so low that small inputs reach them.
+    WithLowLimits,
 }
 
-/// The `tar` crate must list the same paths and sizes if there is no warning or error.
-pub fn tar_differential(data: &[u8]) {
+/// Reads the input in pieces of any size, and with the smallest buffer that the parser accepts. Entries, content and
+/// findings must always be the same, and the byte counts must add up to the size of the input.
+pub(crate) fn tar_frames(data: &[u8]) {
     let bytes = Bytes::from(with_checksums(data));
-    let ours = walk(&mut *whole(&bytes), MemberAction::Read, false);
+    let expected = walk_in_any_split(&bytes, Method::Strict);
+    walk_in_any_split(&bytes, Method::Salvaging);
+    for method in [Method::SalvagingInMemory, Method::OpenEnded, Method::WithLowLimits] {
+        walk_whole(&bytes, method);
+    }
+
+    let skipped = walk(&mut *whole(&bytes), MemberAction::Skip, Method::Strict);
+    assert_eq!((&expected.entries, &expected.findings), (&skipped.entries, &skipped.findings), "skipped");
+    assert_eq!(expected.summary, skipped.summary, "skipped");
+
+    let (counts, anomalies) = parse_with_smallest_buffer(&bytes);
+    assert_eq!(expected.summary.counts, counts, "smallest buffer");
+    let from_parser = expected.findings.iter().filter(|finding| !may_come_from_walk(finding.code.id));
+    assert_eq!(from_parser.count(), anomalies, "smallest buffer");
+
+    assert!(VolumeHeader::parse(&bytes).is_none_or(|volume| volume.bytes <= bytes.len()));
+}
+
+/// Whether the walk adds findings with this code to those of the parser.
+fn may_come_from_walk(code: &str) -> bool {
+    code.starts_with("mangled/") || code.starts_with("source/") || code == "tar/incremental"
+}
+
+/// The `tar` crate must list the same paths and sizes if there is no warning or error. Each member must also be the
+/// same after veritar has written its headers and read them again.
+pub(crate) fn tar_differential(data: &[u8]) {
+    let bytes = Bytes::from(with_checksums(data));
+    let options = WalkOptions { limits: &limits(), depth: Depth::default(), salvage: false };
+    walk_tar(&mut *whole(&bytes), options, &mut Rewriter).expect("memory can be read");
+
+    let ours = walk_whole(&bytes, Method::Strict);
     if ours.findings.iter().any(|finding| finding.severity > Severity::Info) || !ours.summary.is_complete {
         return;
     }
     let mut archive = ::tar::Archive::new(&bytes[..]);
     let mut expected = ours.entries.iter();
     for theirs in archive.entries().expect("a slice can be read") {
-        let theirs = match theirs {
+        let mut theirs = match theirs {
             Ok(theirs) => theirs,
             Err(error) if is_allowed(&error.to_string()) => return,
             Err(error) => panic!("the tar crate reports an error, veritar does not: {error}"),
@@ -60,6 +78,11 @@ pub fn tar_differential(data: &[u8]) {
             // The crate also lists pax headers with the type of Solaris, and extension headers with another magic.
             b'X' | b'x' | b'L' | b'K' => return,
             _ => {}
+        }
+        // The crate ends a pax record at its first line feed, even if that is part of the value.
+        let records = theirs.pax_extensions().expect("the records have been read");
+        if records.into_iter().flatten().any(|record| record.is_err()) {
+            return;
         }
         let Some(ours) = expected.next() else {
             panic!("only the tar crate lists {:?}", theirs.path_bytes());
@@ -80,6 +103,37 @@ pub fn tar_differential(data: &[u8]) {
 /// Whether the `tar` crate may report this error for a valid archive; fuzz/README.md explains why.
 fn is_allowed(error: &str) -> bool {
     ["numeric field", "invalid digit", "sparse", "pax", "extension"].iter().any(|part| error.contains(part))
+}
+
+/// Writes the headers of each member, and compares the result of parsing them with the original.
+struct Rewriter;
+
+impl Sink for Rewriter {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        let mut headers = Vec::new();
+        // The writer refuses members that other programs could misread.
+        if write_sparse_header(entry, &[], &mut headers).is_err() {
+            return MemberAction::Skip;
+        }
+
+        let mut parser = Parser::new(&limits());
+        let mut rest = headers.as_slice();
+        loop {
+            match parser.step(rest, true) {
+                Step::Frame { consumed, frame: Frame::Extension(_) } => rest = &rest[consumed..],
+                Step::Frame { frame: Frame::Member(member), .. } => {
+                    assert_eq!(describe_metadata(&member.entry), describe_metadata(entry));
+                    return MemberAction::Skip;
+                }
+                _ => panic!("the headers of {entry:?} cannot be read"),
+            }
+        }
+    }
+}
+
+/// Describes an entry without the fields that depend on where and how it is stored.
+fn describe_metadata(entry: &Entry<'_>) -> String {
+    format!("{:?}", Entry { stored_size: 0, offset: 0, archive: 0, salvaged: false, ..entry.clone() })
 }
 
 /// The recorded events of an entry.
@@ -104,6 +158,7 @@ struct WalkRecord {
 
 struct Recorder {
     action: MemberAction,
+    method: Method,
     entries: Vec<RecordedEntry>,
     findings: Vec<Finding>,
     /// Bytes and hash of each content.
@@ -115,12 +170,36 @@ struct Recorder {
     is_open: bool,
 }
 
-fn walk(source: &mut dyn Source, action: MemberAction, salvage: bool) -> WalkRecord {
+fn walk_in_any_split(bytes: &Bytes, method: Method) -> WalkRecord {
+    let expected = walk_whole(bytes, method);
+    for (name, mut source) in pieces(bytes) {
+        assert_eq!(expected, walk(&mut *source, MemberAction::Read, method), "{method:?}, {name}");
+    }
+    expected
+}
+
+fn walk_whole(bytes: &Bytes, method: Method) -> WalkRecord {
+    let record = walk(&mut *whole(bytes), MemberAction::Read, method);
+    assert_eq!(record.summary.counts.total_bytes(), bytes.len() as u64, "{method:?}: bytes are not accounted for");
+    record
+}
+
+fn limits_for(method: Method) -> Limits {
     let mut limits = limits();
     // Holes are only counted here, so that they cost nothing.
     limits.hole_bytes = u64::MAX;
+    if method == Method::WithLowLimits {
+        (limits.extension_headers, limits.extension_bytes) = (2, 512);
+        (limits.path_bytes_warn, limits.path_bytes, limits.path_depth) = (110, 200, 4);
+        (limits.sparse_regions, limits.hole_bytes) = (4, 256);
+    }
+    limits
+}
+
+fn walk(source: &mut dyn Source, action: MemberAction, method: Method) -> WalkRecord {
     let mut recorder = Recorder {
         action,
+        method,
         entries: Vec::new(),
         findings: Vec::new(),
         content: Vec::new(),
@@ -129,8 +208,14 @@ fn walk(source: &mut dyn Source, action: MemberAction, salvage: bool) -> WalkRec
         next: None,
         is_open: false,
     };
-    let options = WalkOptions { limits: &limits, depth: Depth::default(), salvage };
-    let summary = walk_tar(source, options, &mut recorder).expect("memory can be read");
+    let salvage = matches!(method, Method::Salvaging | Method::SalvagingInMemory);
+    let options = WalkOptions { limits: &limits_for(method), depth: Depth::default(), salvage };
+    let summary = match method {
+        Method::SalvagingInMemory => walk_salvaged_tar(source, options, &mut recorder),
+        Method::OpenEnded => walk_open_ended_tar(source, options, &mut recorder),
+        Method::Strict | Method::Salvaging | Method::WithLowLimits => walk_tar(source, options, &mut recorder),
+    };
+    let summary = summary.expect("memory can be read");
     assert!(!recorder.is_open, "the last entry has no end");
     WalkRecord { summary, entries: recorder.entries, findings: recorder.findings, content: recorder.content }
 }
@@ -160,7 +245,7 @@ impl Sink for Recorder {
         self.next = Some(chunk.offset + chunk.bytes.len() as u64);
         let (bytes, _) = self.content.last_mut().expect("an entry");
         *bytes += chunk.bytes.len() as u64;
-        chunk.bytes.iter().for_each(|byte| byte.hash(&mut self.hasher));
+        self.hasher.write(&chunk.bytes);
         ControlFlow::Continue(())
     }
 
@@ -182,6 +267,8 @@ impl Sink for Recorder {
             // The size of a sparse file includes its holes.
             let is_consistent = match entry.kind {
                 EntryKind::Sparse => !is_complete || *bytes + self.holes == entry.size,
+                // Looking ahead also reveals that only a part of the padding is lost.
+                _ if self.method == Method::SalvagingInMemory => !is_complete || *bytes == entry.stored_size,
                 _ => is_complete == (*bytes == entry.stored_size),
             };
             assert!(is_consistent, "{bytes} bytes and {} bytes of holes of {entry:?}", self.holes);
@@ -211,7 +298,7 @@ fn parse_with_smallest_buffer(bytes: &[u8]) -> (ByteCounts, usize) {
             }
             Step::End => {
                 assert!(rest.is_empty(), "{} bytes are left", rest.len());
-                anomalies += parser.drain_anomalies().count();
+                anomalies += count_anomalies(&mut parser);
                 break;
             }
             Step::Frame { frame: Frame::Payload(bytes), .. } => {
@@ -225,11 +312,15 @@ fn parse_with_smallest_buffer(bytes: &[u8]) -> (ByteCounts, usize) {
             }
             Step::Frame { consumed, .. } => at += consumed,
         }
-        anomalies += parser.drain_anomalies().count();
+        anomalies += count_anomalies(&mut parser);
         assert_eq!(parser.offset(), at as u64);
         window = 0;
     }
     (parser.byte_counts(), anomalies)
+}
+
+fn count_anomalies(parser: &mut Parser) -> usize {
+    parser.drain_anomalies().filter(|anomaly| !may_come_from_walk(anomaly.kind.code().id)).count()
 }
 
 /// Corrects the checksum of each block that looks like a header, unless the last byte of the field is odd, so that the

@@ -5,28 +5,51 @@ use veritar_core::code::Severity;
 use veritar_envelope::TrustPolicy;
 use veritar_io::Source;
 use veritar_report::{ArchiveReport, report_document, write_text};
+use veritar_testkit::products::{containers, databases, duplicity, pack};
 use veritar_verify::{Archive, Error, Outcome, ReadOptions, Verdict, VerifyOptions, verify};
 
-use crate::pieces::{pieces, whole};
-use crate::{limits, secrets};
+use crate::pieces::{pieces, threads_for, whole};
+use crate::seeds::{self, Seeds};
+use crate::{limits, secrets_for};
 
-/// Verifies the input on one and three threads and in pieces of any size, which must give the same outcome.
-pub fn verify_archive(data: &[u8]) {
+/// Verifies the input in pieces of any size, and sometimes on several threads. The outcome must always be the same.
+pub(crate) fn verify_archive(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
-    let expected = outcome(whole(&bytes), 1);
+    let expected = outcome(whole(&bytes), data, 1);
     assert_eq!(expected.bytes, bytes.len() as u64, "size of the input");
     let has_no_error = !expected.findings.iter().any(|finding| finding.severity == Severity::Error);
     assert_eq!(expected.verdict == Verdict::Pass, has_no_error);
-    assert_eq!(expected, outcome(whole(&bytes), 3), "whole, 3 threads");
-    for threads in [1, 3] {
-        for (name, source) in pieces(&bytes) {
-            assert_eq!(expected, outcome(source, threads), "{name}, {threads} threads");
-        }
+
+    let threads = threads_for(data);
+    if threads > 1 {
+        assert_eq!(expected, outcome(whole(&bytes), data, threads), "whole, {threads} threads");
+    }
+    for (name, source) in pieces(&bytes) {
+        assert_eq!(expected, outcome(source, data, threads), "{name}, {threads} threads");
     }
     check_reports(expected);
 }
 
-fn outcome(source: Box<dyn Source>, threads: usize) -> Outcome {
+/// Adds backups of further products to the corpus, because only whole backups reach the checks across members.
+pub(crate) fn seeds() -> Seeds {
+    let backups = [
+        containers::docker_save(),
+        containers::oci_layout(),
+        containers::etcd_backup_restore(),
+        containers::gitlab(),
+        databases::hashicorp(),
+        databases::mydumper(),
+        databases::postgres(),
+        databases::postgres_dump(),
+        duplicity::chain(),
+    ];
+    let mut all = seeds::whole_corpus();
+    all.extend(backups.iter().map(|backup| pack(backup)));
+    all
+}
+
+/// Verifies `source`, which has the bytes of `file`.
+fn outcome(source: Box<dyn Source>, file: &[u8], threads: usize) -> Outcome {
     let options = VerifyOptions {
         read: ReadOptions {
             limits: limits(),
@@ -40,7 +63,7 @@ fn outcome(source: Box<dyn Source>, threads: usize) -> Outcome {
         },
         ..VerifyOptions::default()
     };
-    match verify(Archive::from_source("input.tar", source), &options, &mut secrets()) {
+    match verify(Archive::from_source("input.tar", source), &options, &mut secrets_for(file)) {
         Ok(outcome) => outcome,
         Err(error @ (Error::Unaccounted { .. } | Error::Input { .. })) => panic!("{error}"),
         Err(error) => panic!("{error:?}"),

@@ -89,4 +89,5 @@ pub use walk::{
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use pack::{SkipReason, SkippedFile};
+pub use unpack::acl_to_binary;
 pub use zip::is_damaged_or_intact_zip;

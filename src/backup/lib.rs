@@ -150,7 +150,9 @@ pub use publish::{
     write_refusal_report,
 };
 pub use receipt::receipt_of_refusal;
-pub use run::{Command, CommandProgress, ProgressHandler, isolated, run_command};
+pub use run::{
+    Command, CommandProgress, ProgressHandler, find_executables, isolated, isolated_with_user_locale, run_command,
+};
 pub use status::{Expectations, Status, write_status, write_status_metrics};
 pub use swarm::{SWARM_LOCK, Swarm, SwarmOptions, run_restart_helper};
 pub use ucp::{Ucp, UcpOptions};

@@ -15,6 +15,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
+use veritar_core::percent_encoded;
 use zeroize::Zeroizing;
 
 use crate::error::BackupError;
@@ -179,7 +180,7 @@ impl PingUrl {
                 PingEvent::Success => ("up", "OK"),
                 PingEvent::Failure(reason) => ("down", reason),
             };
-            ("GET", format!("{path}?status={status}&msg={}", percent_encoded(message)), "")
+            ("GET", format!("{path}?status={status}&msg={}", query_message(message)), "")
         } else {
             match event {
                 PingEvent::Start => ("GET", format!("{path}/start{query}"), ""),
@@ -214,17 +215,9 @@ fn shortened(text: &str) -> &str {
 }
 
 /// Percent-encodes the start of the first line of `text`, for use in a query string.
-fn percent_encoded(text: &str) -> String {
+fn query_message(text: &str) -> String {
     let line: String = text.lines().next().unwrap_or_default().chars().take(MAX_QUERY_CHARS).collect();
-    let mut encoded = String::new();
-    for byte in line.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            let _ = write!(encoded, "%{byte:02X}");
-        }
-    }
-    encoded
+    percent_encoded(line.as_bytes())
 }
 
 #[cfg(test)]

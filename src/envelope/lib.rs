@@ -97,6 +97,7 @@ pub use age::has_age_identity;
 pub use gzip::gzip_header_bytes;
 pub use layer::{Decoder, Layer, OpenedLayer};
 pub use layer_report::{Format, Integrity, LayerReport};
+pub use lz4::PushedLz4Frame;
 pub use mangled::{
     DIAGNOSIS_BYTES, LineEndingCounts, MAX_EMPTY_ARCHIVE_BYTES, MissingHeader, all_zeros, describe_unknown, diagnose,
     diagnose_missing_header, diagnose_zero_start, find_headers, quoted_log_line,

@@ -54,10 +54,10 @@ pub use path::{
 };
 pub use sha256::{LaneGain, Sha256};
 pub use source::{
-    BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, MemorySource, Object,
-    ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS,
-    Scratch, SizedFile, Source, SourceReader, SplitSource, Upload, chunk_channel, for_each_warm_piece, leading_zeros,
-    modified_time, open_file, prefetch, touch_pages, whole_content, zeros,
+    BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, ConsumerThread,
+    JoinedThread, MemorySource, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead,
+    ReadAt, ReaderStream, STORE_WARNINGS, Scratch, SizedFile, Source, SourceReader, SplitSource, Upload, chunk_channel,
+    for_each_warm_piece, leading_zeros, modified_time, open_file, prefetch, touch_pages, whole_content, zeros,
 };
 #[cfg(feature = "tls")]
 pub use tls::tls_provider;

@@ -11,7 +11,7 @@
 //! The script reports back through files in the work directory: `setup` has its own output, `isolation` describes its
 //! network, `log` has the output of the server, and `exit` has the server's exit code.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use std::process::{Child, ChildStdin, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use veritar_backup::isolated;
+use veritar_backup::{find_executables, isolated};
 use veritar_core::escaped_short;
 use veritar_io::platform;
 
@@ -47,10 +47,7 @@ pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
 
 /// Like [`find_program`], but returns all matches. The same program can occur under several paths.
 pub(super) fn find_programs(name: &str) -> impl Iterator<Item = PathBuf> {
-    let directories = std::env::var_os("PATH").unwrap_or_default();
-    let directories: Vec<PathBuf> =
-        std::env::split_paths(&directories).chain(SYSTEM_DIRECTORIES.map(PathBuf::from)).collect();
-    directories.into_iter().map(move |directory| directory.join(name)).filter(|path| path.is_file())
+    find_executables(OsStr::new(name), &SYSTEM_DIRECTORIES)
 }
 
 /// Lists what this machine lacks to run `programs` in a sandbox, each item with advice. Each program is given as its

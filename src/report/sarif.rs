@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use veritar_core::code::{self, Severity};
-use veritar_core::{escaped_message, hex};
+use veritar_core::{escaped_message, hex, percent_encoded};
 use veritar_history::document::{ArchiveRecord, TOOL_NAME};
 use veritar_io::ObjectUrl;
 
@@ -183,12 +183,12 @@ fn archive_uri(source: &str, run: &VerificationRun<'_>) -> String {
         && let Some((scheme, rest)) = source.split_once("://")
     {
         // A web address is already percent-encoded, but the key of an object is not.
-        return if url.is_web() { source.to_owned() } else { format!("{scheme}://{}", percent_encode(rest)) };
+        return if url.is_web() { source.to_owned() } else { format!("{scheme}://{}", encoded_path(rest)) };
     }
     match run.path_in_directory(source) {
-        Some(relative_path) => percent_encode(&relative_path),
-        None if source.starts_with('/') => format!("file://{}", percent_encode(source)),
-        None => percent_encode(source),
+        Some(relative_path) => encoded_path(&relative_path),
+        None if source.starts_with('/') => format!("file://{}", encoded_path(source)),
+        None => encoded_path(source),
     }
 }
 
@@ -212,16 +212,10 @@ fn fingerprint(code: &str, source: &str, message: &str) -> String {
     hex(hash.as_bytes().get(..FINGERPRINT_BYTES).unwrap_or_default())
 }
 
-/// Percent-encodes a path for use in a URI.
-fn percent_encode(path: &str) -> String {
-    let mut uri = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' | b'/' => uri.push(char::from(byte)),
-            _ => uri.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    uri
+/// Percent-encodes a path for use in a URI, and keeps its slashes.
+fn encoded_path(path: &str) -> String {
+    let segments: Vec<String> = path.split('/').map(|segment| percent_encoded(segment.as_bytes())).collect();
+    segments.join("/")
 }
 
 /// Whether `input` is a complete document that [`write_sarif`] wrote.

@@ -21,6 +21,7 @@ use veritar_verify::{Outcome, Verdict, Verification};
 use crate::archive_report::ArchiveReport;
 use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
+use crate::row::{row_label, write_row};
 use crate::summary::Summary;
 use crate::terminal::{is_short, write_short_report};
 
@@ -275,14 +276,14 @@ fn count_entries(count: u64) -> String {
 fn write_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     write_layer_facts(out, outcome)?;
     if let Some(parts) = describe_parts(outcome) {
-        write_row(out, "parts", &parts)?;
+        write_row(out, "parts", parts)?;
     }
     write_size_and_digests(out, outcome)?;
     write_comparisons(out, outcome)?;
     write_content_facts(out, outcome)?;
     write_applied_rules(out, outcome)?;
     for setting in &outcome.relaxed {
-        write_row(out, "relaxed", &escaped_message(setting))?;
+        write_row(out, "relaxed", escaped_message(setting))?;
     }
     Ok(())
 }
@@ -291,7 +292,7 @@ fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Re
     for layer in &outcome.layers {
         // The innermost layer has no integrity status. Its row counts the members instead.
         let Some(integrity) = layer.integrity else {
-            write_row(out, layer.format, &describe_inventory(outcome))?;
+            write_row(out, layer.format, describe_inventory(outcome))?;
             continue;
         };
         let mut value = integrity.as_str().to_owned();
@@ -299,7 +300,7 @@ fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Re
             // Writing to a string cannot fail.
             let _ = write!(value, ", {name} {}", escaped_message(detail));
         }
-        write_row(out, layer.format, &value)?;
+        write_row(out, layer.format, value)?;
     }
     Ok(())
 }
@@ -318,9 +319,9 @@ pub(crate) fn describe_parts(outcome: &Verification) -> Option<String> {
 fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let size = human_bytes(outcome.bytes);
     let exact = if outcome.bytes < 1024 { String::new() } else { format!(" ({} bytes)", outcome.bytes) };
-    write_row(out, "size", &format!("{size}{exact}"))?;
+    write_row(out, "size", format!("{size}{exact}"))?;
     for (name, digest) in outcome.digests.named() {
-        write_row(out, name, &digest)?;
+        write_row(out, name, digest)?;
     }
     Ok(())
 }
@@ -329,7 +330,7 @@ fn write_comparisons(out: &mut dyn TextWriter, outcome: &Verification) -> io::Re
     for comparison in &outcome.compared {
         let result = if comparison.agrees.is_none() { "not compared: " } else { "" };
         let value = format!("{}: {result}{}", escaped(comparison.with.as_bytes()), comparison.meaning);
-        write_row(out, "compared", &value)?;
+        write_row(out, "compared", value)?;
     }
     Ok(())
 }
@@ -339,18 +340,18 @@ fn write_content_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::
     if outcome.inventory.entries > 0
         && let Some(content) = outcome.content_hex()
     {
-        write_row(out, "content", &content)?;
+        write_row(out, "content", content)?;
     }
     if let Some(counts) = outcome.contents.counts {
         let mut value = format!("the content of {}", counted(counts.checked, "file"));
         if counts.not_checked > 0 {
             let _ = write!(value, "; {} more could not be checked", counts.not_checked);
         }
-        write_row(out, "checked", &value)?;
+        write_row(out, "checked", value)?;
     }
     if has_no_checksums(outcome) {
         out.prose(
-            &fact_label("checksums"),
+            &row_label("checksums"),
             "none, because a plain tar has no checksums for its content; a changed file could go unnoticed",
         )?;
     }
@@ -364,17 +365,9 @@ fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::
             let _ = write!(value, ", {} {}", escaped(name.as_bytes()), escaped(captured.as_bytes()));
         }
         let _ = write!(value, ": {}", escaped_message(&applied.why));
-        out.prose(&fact_label("rules"), &value)?;
+        out.prose(&row_label("rules"), &value)?;
     }
     Ok(())
-}
-
-fn write_row(out: &mut dyn TextWriter, name: &str, value: &str) -> io::Result<()> {
-    writeln!(out, "{}{value}", fact_label(name))
-}
-
-fn fact_label(name: &str) -> String {
-    format!("  {name:<9} ")
 }
 
 /// Whether a changed file would go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
@@ -401,7 +394,7 @@ fn write_secrets(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool
     }
     let members = counted_as(secrets.members, "member holds", "members hold");
     let encryption = if secrets.encrypted { "is encrypted" } else { "is not encrypted" };
-    out.prose(&fact_label("secrets"), &format!("{members} private keys or tokens; the archive {encryption}"))?;
+    out.prose(&row_label("secrets"), &format!("{members} private keys or tokens; the archive {encryption}"))?;
     if !verbose {
         return Ok(());
     }

@@ -29,7 +29,7 @@ use crate::reader::ArchiveReader;
 use crate::settle::{ReadOutcome, Settled, Unsettled};
 
 /// The capacity of the queue between an archive and the one inside it.
-pub(crate) const QUEUED_CHUNKS: usize = 8;
+const QUEUED_CHUNKS: usize = 8;
 
 /// The archives around the innermost one, outermost first. Each is read by its own thread.
 #[must_use = "call `finish` to learn what is wrong with them"]

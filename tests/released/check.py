@@ -39,6 +39,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 TARGET = ROOT / "target"
 TODAY = TARGET / "debug/veritar"
+# The released versions do not have `object-store` by default.
 CARGO = ["--locked", "--features", "object-store"]
 # These modules of the released tests are not run. `schema` compares the program with the library of the same version,
 # and the others only check text.

@@ -189,7 +189,7 @@ def write_secrets(site):
             require(site.run(*gpg, "--output", f"{name}.cert", "--export", name)[0], "gpg")
             require(site.run(*gpg, "--output", f"{name}.key", "--export-secret-keys", name)[0], "gpg")
         site.run("gpgconf", "--homedir", home, "--kill", "gpg-agent")
-    shutil.copy(check.ROOT / "tests/it/parts/age/identity", site.directory)
+    shutil.copy(check.ROOT / "tests/data/parts/age/identity", site.directory)
     for name in "first", "second", "first.key", "second.key", "identity":
         (site.directory / name).chmod(0o600)
 

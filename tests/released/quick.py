@@ -147,7 +147,9 @@ def compare_histories(commit):
         return
     today = ask_about_histories(TODAY, commit)
     if skipped := [question for question, answer in today.items() if answer is None]:
-        print(f"{commit}: skipped {len(skipped)} questions, because this machine does not allow their namespace")
+        if "user-namespaces" not in os.environ.get("VERITAR_ALLOWED_SKIPS", "user-namespaces").split():
+            sys.exit("this machine lacks `user-namespaces`; provide it, or add it to VERITAR_ALLOWED_SKIPS in .ci/run")
+        print(f"SKIPPED {len(skipped)} questions about {commit}: needs user-namespaces")
     for question, answer in json.loads(recording.read_text()).items():
         for name, old in answer.items() if question not in skipped else ():
             if (new := today[question].get(name)) != old:

@@ -1,5 +1,5 @@
 //! Generates the archives of `corpus/` and of the tests, without using veritar's own code: valid archives with the
-//! `tar` crate, others block by block.
+//! `tar` crate, others block by block. It also has [`needs`], because unit tests use that too.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 #![expect(missing_docs, reason = "the crate is not published, and most generators are named after their result")]
@@ -11,6 +11,7 @@ pub mod damage;
 pub mod depth;
 pub mod extraction;
 pub mod mangled;
+pub mod needs;
 pub mod openpgp;
 pub mod openpgp_cases;
 pub mod openpgp_encrypted;

@@ -58,6 +58,13 @@ pub(super) fn to_binary(text: &[u8], mode: u32, ids: &OwnerIds) -> Option<Vec<u8
     Some(binary)
 }
 
+/// Converts an access control list from the text in a pax header to the binary form that Linux stores. Returns `None`
+/// if it is invalid, or gives no number for a user or group.
+#[must_use]
+pub fn acl_to_binary(text: &[u8], mode: u32) -> Option<Vec<u8>> {
+    to_binary(text, mode, &OwnerIds::default())
+}
+
 /// Returns the permissions that `text` gives to the owning group. They are empty if it has no such entry.
 pub(super) fn owning_group_permissions(text: &[u8]) -> u32 {
     let entries = entry_texts(text).into_iter().flatten().filter_map(|entry| parse_entry(entry, &OwnerIds::default()));

@@ -37,6 +37,7 @@ use paths::with_parent;
 use problems::{MemberName, Problems, Rejection};
 use writers::{NewFile, Writers};
 
+pub use acl::acl_to_binary;
 pub use metadata::{MetadataPolicy, OwnerSource};
 pub use problems::{RefusalReason, RefusedMember, UnpackError, UnpackWarning, WarningCount};
 pub use staging::{INCOMPLETE_MARKER, Staging, TargetError};

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use veritar_core::{base_name_str, code, counted, escaped, human_bytes, shell_quoted};
+use veritar_core::{SuffixRole, base_name_str, code, counted, escaped, human_bytes, last_suffix_role, shell_quoted};
 use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Database, DatabaseKind, is_generic_rule_set};
 
@@ -227,7 +227,7 @@ impl Plan<'_> {
         }
 
         let mut unpack = format!("veritar extract {} --to {own_directory}", shell_quoted(&member_path));
-        let is_encrypted = [".gpg", ".pgp", ".asc", ".age"].iter().any(|suffix| database.member.ends_with(suffix));
+        let is_encrypted = last_suffix_role(database.member.as_bytes()).is_some_and(SuffixRole::is_encryption);
         if is_encrypted && !self.secret_options.is_empty() {
             unpack = format!("{unpack} {}", self.secret_options);
         }

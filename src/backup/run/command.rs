@@ -6,9 +6,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rustix::fs::Access;
 use serde::{Deserialize, Serialize};
 use veritar_core::{Secret, escaped_message};
+
+use super::executables::{find_executables, is_executable};
 
 /// The text that replaces a secret in messages.
 pub const REDACTED: &str = "[secret]";
@@ -131,12 +132,10 @@ impl Command {
 
     /// Returns whether the program exists and can be executed.
     pub fn is_installed(&self) -> bool {
-        let is_executable = |path: &Path| path.is_file() && rustix::fs::access(path, Access::EXEC_OK).is_ok();
         if self.program.as_bytes().contains(&b'/') {
             return is_executable(Path::new(&self.program));
         }
-        let search_path = std::env::var_os("PATH").unwrap_or_default();
-        std::env::split_paths(&search_path).any(|directory| is_executable(&directory.join(&self.program)))
+        find_executables(&self.program, &[]).next().is_some()
     }
 
     /// Formats the command in shell syntax on one line, with [`REDACTED`] in place of secrets.

@@ -23,11 +23,13 @@ mod stderr;
 mod progress;
 mod error;
 mod path_state;
+mod executables;
 
 pub use command::{Command, REDACTED};
 pub use error::{CommandError, CommandFailure, ExitStatus};
+pub use executables::find_executables;
 pub(crate) use path_state::PathState;
-pub use process::isolated;
+pub use process::{isolated, isolated_with_user_locale};
 pub use progress::{CommandProgress, ProgressHandler};
 pub(crate) use redact::Redactor;
 pub use stderr::MAX_STDERR_BYTES;

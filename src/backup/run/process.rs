@@ -53,17 +53,24 @@ pub(super) struct ChildProcess {
     _watchdog: Option<Watchdog>,
 }
 
+/// Like [`isolated_with_user_locale`], but for a program whose messages veritar reads. It runs in the C locale, because
+/// only untranslated messages are recognised.
+pub fn isolated(program: &OsStr) -> std::process::Command {
+    let mut command = isolated_with_user_locale(program);
+    command.env("LC_ALL", "C").env_remove("LANGUAGE");
+    command
+}
+
 /// Creates a command that inherits neither veritar's descriptors nor its `VERITAR_*` variables. It runs in its own
 /// process group, so that Ctrl+C in the terminal reaches only veritar, which then stops the program cleanly.
-pub fn isolated(program: &OsStr) -> std::process::Command {
+pub fn isolated_with_user_locale(program: &OsStr) -> std::process::Command {
     // veritar may have been started with descriptors that must not leak, such as a lock or a passphrase.
     close_fds::set_fds_cloexec_threadsafe(3, &[]);
     let mut command = std::process::Command::new(program);
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VERITAR_")) {
         command.env_remove(name);
     }
-    // `known_errors` only recognises untranslated messages.
-    command.env("LC_ALL", "C").env_remove("LANGUAGE").process_group(0);
+    command.process_group(0);
     command
 }
 

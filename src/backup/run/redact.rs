@@ -6,7 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use memchr::memmem::Finder;
-use veritar_core::Secret;
+use veritar_core::{Secret, percent_encoded};
 use zeroize::Zeroizing;
 
 use super::command::REDACTED;
@@ -32,7 +32,8 @@ impl Redactor {
                     continue;
                 }
                 for text in [*line, line.trim_ascii()].into_iter().filter(|text| !text.is_empty()) {
-                    patterns.extend([text.to_vec(), quoted(text), percent_encoded(text)].map(Zeroizing::new));
+                    let forms = [text.to_vec(), quoted(text), percent_encoded(text).into_bytes()];
+                    patterns.extend(forms.map(Zeroizing::new));
                 }
             }
             // The base64 pattern omits the final line break of the secret. If a program encodes the secret with its
@@ -106,15 +107,6 @@ impl Redactor {
 fn quoted(bytes: &[u8]) -> Vec<u8> {
     let escape = |byte: &u8| if matches!(byte, b'"' | b'\\') { vec![b'\\', *byte] } else { vec![*byte] };
     bytes.iter().flat_map(escape).collect()
-}
-
-/// Percent-encodes bytes as in a URL.
-fn percent_encoded(bytes: &[u8]) -> Vec<u8> {
-    let encode = |byte: &u8| {
-        let is_unreserved = byte.is_ascii_alphanumeric() || b"-._~".contains(byte);
-        if is_unreserved { vec![*byte] } else { format!("%{byte:02X}").into_bytes() }
-    };
-    bytes.iter().flat_map(encode).collect()
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use veritar_core::{counted, counted_as, human_bytes, shell_quoted};
 use veritar_history::document::Overall;
-use veritar_report::{TextWriter, styled_verdict};
+use veritar_report::{TextWriter, styled_verdict, write_row};
 
 use super::jobs::WiderArchive;
 use super::{Series, Status};
@@ -65,7 +65,7 @@ fn write_series(out: &mut dyn Write, series: &Series, has_namesake: bool) -> io:
     }
 
     for (name, value) in detail_rows(series, has_namesake) {
-        writeln!(out, "  {name:<9} {value}")?;
+        write_row(out, name, value)?;
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Builds the `veritar cat` and `veritar extract` commands that messages suggest.
 
-use veritar_core::{escaped_message, shell_quoted};
+use veritar_core::shell_quoted;
 use veritar_io::ArchivePath;
 use veritar_report::listed_name;
 
@@ -13,12 +13,13 @@ pub(crate) fn cat_command(archive: &ArchivePath, reading: &ReadArgs) -> String {
 }
 
 fn command(name: &str, archive: &ArchivePath, reading: &ReadArgs) -> String {
-    let mut command = format!("veritar {name} {}", quoted(&archive.name()));
+    let mut command = format!("veritar {name} {}", shell_quoted(&archive.name()));
     let keys = &reading.keys;
     for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
-        command.extend(paths.iter().map(|path| format!(" {option} {}", quoted(&path.to_string_lossy()))));
+        command.extend(paths.iter().map(|path| format!(" {option} {}", shell_quoted(&path.to_string_lossy()))));
     }
-    command.extend(reading.inside.iter().map(|member| format!(" --inside {}", quoted(&member.to_string_lossy()))));
+    command
+        .extend(reading.inside.iter().map(|member| format!(" --inside {}", shell_quoted(&member.to_string_lossy()))));
     command
 }
 
@@ -34,13 +35,9 @@ pub(crate) fn print_extraction(archive: &ArchivePath, volumes: &[ArchivePath], r
     let mut command = command("extract", archive, reading);
     if !volumes.is_empty() {
         command.push_str(" --volumes");
-        command.extend(volumes.iter().map(|volume| format!(" {}", quoted(&volume.name()))));
+        command.extend(volumes.iter().map(|volume| format!(" {}", shell_quoted(&volume.name()))));
     }
     let path = path.strip_suffix(b"/").filter(|path| !path.is_empty()).unwrap_or(path);
     output::print_note("to extract the directory, run:");
     output::print_message(&format!("  {command} --to restored {}", quoted_member(path)));
-}
-
-fn quoted(word: &str) -> String {
-    escaped_message(&shell_quoted(word))
 }

@@ -15,7 +15,8 @@ impl SeriesOfArchives {
     pub(super) fn new(records: impl Iterator<Item = io::Result<String>>, grouping: &Grouping) -> io::Result<Self> {
         let mut summaries = Vec::new();
         for json in records {
-            let ArchiveRecord { source, verdict, made, modified, newest_member, .. } = serde_json::from_str(&json?)?;
+            let ArchiveRecord { source, verdict, made, modified, newest_member, .. } =
+                ArchiveRecord::from_json(&json?)?;
             summaries.push(ArchiveRecord {
                 source,
                 verdict,

@@ -4,7 +4,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::escaped;
-use veritar_report::{TextWriter, escape_workflow_commands};
+use veritar_report::{TextWriter, escape_workflow_commands, row_label};
 
 /// The maximum number of members or errors of one kind that are shown.
 const MAX_SHOWN: usize = 10;
@@ -45,7 +45,7 @@ impl TextReport {
     }
 
     pub(crate) fn add(&mut self, label: &str, content: RowContent) {
-        self.rows.push(Row { label: format!("  {label:9} "), content });
+        self.rows.push(Row { label: row_label(label), content });
     }
 
     /// Adds a row of prose.

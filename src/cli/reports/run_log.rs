@@ -15,7 +15,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use veritar_core::human_duration;
 use veritar_history::Grouping;
-use veritar_history::document::{Overall, Report};
+use veritar_history::document::{ArchiveRecord, Overall, Report};
 use veritar_report::{
     ArchiveReport, Claim, JsonLines, SigningKey, Summary, TextWriter, VerificationRun, archive_record,
     write_archive_lines, write_html, write_json, write_json_pretty, write_step_for_unknown, write_summary_line,
@@ -205,7 +205,7 @@ impl SpooledResults {
         }
         let overall = run.summary.overall();
         if let Some(write) = pipeline_writer(format) {
-            let mut archives = self.archives.lines()?.map(|line| Ok(serde_json::from_str(&line?)?));
+            let mut archives = self.archives.lines()?.map(|line| Ok(ArchiveRecord::from_json(&line?)?));
             return write(out, &mut archives, run);
         }
         match format {
@@ -214,7 +214,7 @@ impl SpooledResults {
             VerdictFormat::Intoto => {
                 let mut claim = Claim::default();
                 for line in self.archives.lines()? {
-                    claim.add_archive(&serde_json::from_str(&line?)?, run.finished);
+                    claim.add_archive(&ArchiveRecord::from_json(&line?)?, run.finished);
                 }
                 write_evidence(out, key, claim, overall == Overall::Pass)
             }

@@ -4,11 +4,16 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread;
+use std::time::Duration;
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXFSZ};
 use signal_hook::flag;
 
 use super::exit::CliError;
+
+/// How often the thread of [`Signals::on_signal`] looks for a signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Signals {
@@ -61,8 +66,42 @@ impl Signals {
         }
         Some(u8::try_from(self.last.load(Ordering::Relaxed)).unwrap_or_default())
     }
+
+    /// Starts a thread that calls `clean_up` with the number of a signal, as soon as one arrives. This is for work that
+    /// may not notice the stop flag, because it waits for a pipe or is in a long computation.
+    pub(crate) fn on_signal(&self, clean_up: impl FnOnce(u8) + Send + 'static) -> io::Result<()> {
+        let signals = self.clone();
+        let watch = move || {
+            let signal = loop {
+                match signals.received() {
+                    Some(signal) => break signal,
+                    None => thread::sleep(POLL_INTERVAL),
+                }
+            };
+            clean_up(signal);
+        };
+        thread::Builder::new().name("signals".to_owned()).spawn(watch)?;
+        Ok(())
+    }
 }
 
 fn failed(error: io::Error) -> CliError {
     CliError::InputOutput(format!("failed to register signal handlers: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+
+    use super::*;
+
+    #[test]
+    fn the_clean_up_receives_the_number_of_the_signal() {
+        let signals = Signals { stop: Arc::default(), last: Arc::new(AtomicUsize::new(15)) };
+        let (sender, cleaned_up) = channel();
+        signals.on_signal(move |signal| sender.send(signal).unwrap()).unwrap();
+
+        signals.stop.store(true, Ordering::Relaxed);
+        assert_eq!(cleaned_up.recv_timeout(Duration::from_secs(30)), Ok(15));
+    }
 }

@@ -104,6 +104,21 @@ pub fn shell_quoted(word: &str) -> String {
     quoted
 }
 
+/// Percent-encodes every byte except the unreserved characters of RFC 3986, so the result fits any part of a URL.
+pub fn percent_encoded(bytes: &[u8]) -> String {
+    // The bytes may be a secret. A string that had to grow would leave copies of it in freed memory.
+    let mut encoded = String::with_capacity(3 * bytes.len());
+    for &byte in bytes {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            encoded.push(char::from(byte));
+        } else {
+            encoded.push('%');
+            encoded.extend(hex_digits(byte).map(|digit| char::from(digit.to_ascii_uppercase())));
+        }
+    }
+    encoded
+}
+
 /// Formats a size in binary units with one decimal, such as `82.9 KiB`.
 pub fn human_bytes(bytes: u64) -> String {
     let units = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
@@ -313,6 +328,14 @@ mod tests {
     #[test]
     fn one_byte_is_singular() {
         assert_eq!([0, 1, 2, 1024].map(human_bytes), ["0 bytes", "1 byte", "2 bytes", "1.0 KiB"]);
+    }
+
+    /// The expected texts are those of Python's `urllib.parse.quote(bytes, safe="")`.
+    #[test]
+    fn only_unreserved_characters_are_not_percent_encoded() {
+        assert_eq!(percent_encoded(b"AZaz09-._~"), "AZaz09-._~");
+        assert_eq!(percent_encoded(b"a b/c%+@\0\xff"), "a%20b%2Fc%25%2B%40%00%FF");
+        assert_eq!(percent_encoded("Öl".as_bytes()), "%C3%96l");
     }
 
     #[test]

@@ -119,6 +119,17 @@ pub struct ArchiveRecord {
     pub is_deleted: bool,
 }
 
+impl ArchiveRecord {
+    /// Reads a record that was written as JSON. The deserialiser is large, and a direct call of serde_json would
+    /// compile it again in the calling crate.
+    ///
+    /// # Errors
+    /// Fails if `json` is not a record.
+    pub fn from_json(json: &str) -> Result<Self, serde_json::Error> {
+        serde_json::from_slice(json.as_bytes())
+    }
+}
+
 /// The command-line options that pass the files with passphrases and keys, which are in the restore directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SecretOptions {

@@ -163,6 +163,7 @@ mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
     use sha2::Digest as _;
+    use veritar_testkit::needs::{Need, skip};
 
     use super::*;
 
@@ -201,7 +202,7 @@ mod tests {
         valgrind.args(["--tool=none", "--quiet"]).arg(std::env::current_exe().unwrap());
         match valgrind.arg("all_methods_agree").env("PROPTEST_CASES", "100").output() {
             Ok(output) => assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}"),
-            Err(error) => assert!(std::env::var_os("VERITAR_REQUIRE_PROGRAMS").is_none(), "valgrind: {error}"),
+            Err(_) => skip(Need::Program("valgrind")),
         }
     }
 }

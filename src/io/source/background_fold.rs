@@ -2,13 +2,10 @@
 //! work runs on a background thread.
 
 use std::io;
-use std::sync::mpsc::{SyncSender, sync_channel};
-use std::thread::JoinHandle;
 
 use bytes::Bytes;
 
-/// The number of chunks that may wait for the background thread.
-const QUEUE_CHUNKS: usize = 8;
+use super::ConsumerThread;
 
 /// Folds the bytes of a stream into a `T`, in order.
 pub struct BackgroundFold<T> {
@@ -19,7 +16,7 @@ pub struct BackgroundFold<T> {
 /// The thread on which the state is updated.
 enum Worker<T> {
     Caller(T),
-    Thread(SyncSender<Bytes>, JoinHandle<T>),
+    Thread(ConsumerThread<T>),
 }
 
 impl<T: Clone + Send + 'static> BackgroundFold<T> {
@@ -34,8 +31,7 @@ impl<T: Clone + Send + 'static> BackgroundFold<T> {
     pub fn push(&mut self, bytes: Bytes) {
         match &mut self.worker {
             Worker::Caller(state) => (self.step)(state, &bytes),
-            // If the thread panicked, `finish` reports it.
-            Worker::Thread(sender, _) => drop(sender.send(bytes)),
+            Worker::Thread(thread) => thread.send(bytes),
         }
     }
 
@@ -46,21 +42,17 @@ impl<T: Clone + Send + 'static> BackgroundFold<T> {
     pub fn finish(self) -> io::Result<T> {
         match self.worker {
             Worker::Caller(state) => Ok(state),
-            Worker::Thread(sender, thread) => {
-                drop(sender);
-                thread.join().map_err(|_| io::Error::other("a hashing thread panicked; please report this"))
-            }
+            Worker::Thread(thread) => thread.finish(),
         }
     }
 }
 
 fn start<T: Send + 'static>(mut state: T, step: fn(&mut T, &[u8]), name: &str) -> io::Result<Worker<T>> {
-    let (sender, receiver) = sync_channel::<Bytes>(QUEUE_CHUNKS);
-    let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
-        while let Ok(bytes) = receiver.recv() {
+    let thread = ConsumerThread::spawn(name, move |chunks| {
+        for bytes in chunks {
             step(&mut state, &bytes);
         }
         state
     })?;
-    Ok(Worker::Thread(sender, thread))
+    Ok(Worker::Thread(thread))
 }

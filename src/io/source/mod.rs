@@ -6,6 +6,7 @@
 mod background_fold;
 mod channel;
 mod chunk;
+mod consumer_thread;
 mod file;
 mod guarded_map;
 mod memory;
@@ -20,6 +21,7 @@ mod warm_pieces;
 pub use background_fold::BackgroundFold;
 pub use channel::{ChunkSender, chunk_channel};
 pub use chunk::{BufferPool, BufferedSource, Chunk, ChunkStream, PooledBuffer, leading_zeros, zeros};
+pub use consumer_thread::{ConsumerThread, JoinedThread};
 pub(crate) use file::OpenFile;
 pub use file::{modified_time, open_file};
 pub use guarded_map::prefetch;

@@ -2,8 +2,8 @@
 //! arrives in chunks.
 
 use flate2::{Decompress, FlushDecompress, Status};
-use lz4_flex::block::decompress_into_with_dict;
-use veritar_core::{bytes_at, to_u64, to_usize};
+use veritar_core::{to_u64, to_usize};
+use veritar_envelope::PushedLz4Frame;
 use zstd_safe::{DCtx, InBuffer, OutBuffer, ResetDirective};
 
 /// The size of the buffer for decompressed data.
@@ -17,7 +17,7 @@ pub(super) enum RowsDecoder {
         decoder: Box<Decompress>,
         is_complete: bool,
     },
-    Lz4(Lz4Frame),
+    Lz4(Box<PushedLz4Frame>),
     Zstd {
         /// The decoder is created when the first block begins.
         decoder: Option<DCtx<'static>>,
@@ -30,7 +30,7 @@ impl RowsDecoder {
     pub(super) fn new(compression: i64) -> Self {
         match compression {
             0 => Self::Plain,
-            2 => Self::Lz4(Lz4Frame::default()),
+            2 => Self::Lz4(Box::default()),
             3 => Self::Zstd { decoder: None, is_complete: true },
             _ => Self::Zlib { decoder: Box::new(Decompress::new(true)), is_complete: true },
         }
@@ -40,7 +40,7 @@ impl RowsDecoder {
     pub(super) fn reset(&mut self) {
         match self {
             Self::Plain => {}
-            Self::Lz4(frame) => *frame = Lz4Frame::default(),
+            Self::Lz4(frame) => frame.reset(),
             Self::Zlib { decoder, is_complete } => {
                 decoder.reset(true);
                 *is_complete = false;
@@ -101,99 +101,5 @@ impl RowsDecoder {
                 return input.is_empty();
             }
         }
-    }
-}
-
-/// An lz4 stream has its own, smaller blocks, which the rest of this file is about. Each can refer back to this much of
-/// the earlier output.
-const WINDOW_BYTES: usize = 64 << 10;
-
-/// Decodes an lz4 frame (`doc/lz4_Frame_format.md` in lz4's repository). Checksums and dictionaries are not supported,
-/// because pg_dump uses neither.
-#[derive(Default)]
-pub(super) struct Lz4Frame {
-    /// The start of a header, block or end mark that is not complete yet.
-    pending: Vec<u8>,
-    /// The maximum size of a block, or 0 until the header has been read.
-    block_bytes: usize,
-    /// The most recent output, which later blocks can refer to, followed by the current block.
-    content: Vec<u8>,
-    is_ended: bool,
-}
-
-/// The result of reading a header or block that is valid so far.
-enum Part {
-    Complete { length: usize },
-    Incomplete,
-}
-
-impl Lz4Frame {
-    fn is_complete(&self) -> bool {
-        self.is_ended && self.pending.is_empty()
-    }
-
-    /// Decodes all complete blocks. Returns `None` if the frame is invalid.
-    fn read(&mut self, input: &[u8], write: &mut impl FnMut(&[u8])) -> Option<()> {
-        self.pending.extend_from_slice(input);
-        let pending = std::mem::take(&mut self.pending);
-        let mut rest = pending.as_slice();
-        while !rest.is_empty() {
-            if self.is_ended {
-                return None;
-            }
-            let part = if self.block_bytes == 0 { self.read_header(rest)? } else { self.read_block(rest, write)? };
-            let Part::Complete { length } = part else { break };
-            rest = rest.get(length..)?;
-        }
-        self.pending = rest.to_vec();
-        Some(())
-    }
-
-    /// Reads the frame header. Returns `None` if it is invalid or uses an unsupported feature.
-    fn read_header(&mut self, bytes: &[u8]) -> Option<Part> {
-        const MAGIC: u32 = 0x184D_2204;
-        const HEADER_BYTES: usize = 7;
-        const VERSION_1: u8 = 0x40;
-        const INDEPENDENT_BLOCKS: u8 = 0x20;
-
-        let Some(&[_, _, _, _, flags, descriptor, _checksum]) = bytes.first_chunk::<HEADER_BYTES>() else {
-            return Some(Part::Incomplete);
-        };
-        // The size codes 4 to 7 stand for 64 KiB, 256 KiB, 1 MiB and 4 MiB.
-        let size_code = u32::from((descriptor >> 4) & 7);
-        self.block_bytes = 1_usize.checked_shl(size_code.saturating_mul(2).saturating_add(8))?;
-
-        let has_magic = bytes_at(bytes, 0).map(u32::from_le_bytes) == Some(MAGIC);
-        let is_supported = has_magic && flags & !INDEPENDENT_BLOCKS == VERSION_1;
-        is_supported.then_some(Part::Complete { length: HEADER_BYTES })
-    }
-
-    /// Decodes a block, or the empty block that ends the frame. Returns `None` if it is invalid.
-    fn read_block(&mut self, bytes: &[u8], write: &mut impl FnMut(&[u8])) -> Option<Part> {
-        // A block starts with its size. The top bit is set if the block is stored without compression.
-        let Some(size) = bytes_at(bytes, 0).map(u32::from_le_bytes) else { return Some(Part::Incomplete) };
-        let is_stored = size >> 31 != 0;
-        let size = to_usize(size & 0x7FFF_FFFF);
-        if size > self.block_bytes {
-            return None;
-        }
-        let end = size.saturating_add(4);
-        let Some(block) = bytes.get(4..end) else { return Some(Part::Incomplete) };
-        self.is_ended = size == 0;
-
-        // Keep only the output that this block can refer to, and append the block's own output to it.
-        let expired = self.content.len().saturating_sub(WINDOW_BYTES);
-        self.content.drain(..expired);
-        let history = self.content.len();
-        if is_stored {
-            self.content.extend_from_slice(block);
-        } else if !self.is_ended {
-            self.content.resize(history.saturating_add(self.block_bytes), 0);
-            let (before, free) = self.content.split_at_mut_checked(history)?;
-            let written = decompress_into_with_dict(block, free, before).ok()?;
-            self.content.truncate(history.saturating_add(written));
-        }
-        write(self.content.get(history..)?);
-        Some(Part::Complete { length: end })
     }
 }

@@ -28,7 +28,7 @@ pub(crate) struct Script {
     preamble: Vec<u8>,
     /// The edits by their positions in the dump, in order. None changes the number of lines.
     edits: Vec<(Range<u64>, Edit)>,
-    /// The text with which the outline has completed the last statement of the dump. The edits apply to it, too.
+    /// The outline reader appends this text to the dump to complete its last statement. The edits also apply to it.
     ending: &'static [u8],
     epilogue: Vec<u8>,
 }

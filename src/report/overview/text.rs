@@ -7,6 +7,7 @@ use veritar_history::document::Overall;
 
 use super::{Database, Made, Share, ShownArchive};
 use crate::prose::{TextWriter, wrapped_lines};
+use crate::row::wide_row_label;
 use crate::text::{DIMMED, GREEN, RED, YELLOW};
 
 /// A terminal has 24 lines, two of which are for prompts.
@@ -25,7 +26,7 @@ pub fn write_overview(out: &mut dyn TextWriter, archive: &ShownArchive) -> io::R
     let width = out.width().unwrap_or(USUAL_WIDTH).max(60);
     let mut lines = vec![format!("{}: {}", archive.source, condition(archive, 0))];
     for (label, text) in rows(archive, width - LABEL_COLUMNS) {
-        lines.extend(wrapped_lines(&format!("  {DIMMED}{label:<12}{DIMMED:#} "), &text, width));
+        lines.extend(wrapped_lines(&wide_row_label(label, DIMMED), &text, width));
     }
 
     let room = SCREEN_LINES.saturating_sub(lines.len() + 2).max(2);

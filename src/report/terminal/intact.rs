@@ -16,6 +16,7 @@ use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Verification};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
+use crate::row::wide_row_label;
 use crate::text::{
     DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, has_no_checksums, relies_on_receipt, styled_verdict,
 };
@@ -260,8 +261,7 @@ impl Row {
     }
 
     fn lines(&self, width: usize) -> Vec<String> {
-        let Self { label, style, .. } = self;
-        wrapped_lines(&format!("  {style}{label:<12}{style:#} "), &self.text, width)
+        wrapped_lines(&wide_row_label(self.label, self.style), &self.text, width)
     }
 }
 

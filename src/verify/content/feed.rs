@@ -6,11 +6,10 @@
 
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use veritar_core::{KnownSecrets, Secret, SecretProvider, to_usize};
-use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, MemorySource};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, JoinedThread, MemorySource};
 
 use super::MemberResult;
 use super::inner_archive::{InnerArchive, not_read};
@@ -74,14 +73,15 @@ pub(super) struct InnerThread {
     queued: usize,
     /// The channel is closed when the thread ends.
     events: Receiver<Event>,
-    thread: JoinHandle<MemberResult>,
+    /// This field is dropped last, because the thread may be waiting for a chunk or for the answer to an event.
+    thread: JoinedThread<MemberResult>,
 }
 
 impl InnerThread {
     fn start(archive: InnerArchive) -> io::Result<Self> {
         let (chunks, queue) = channel();
         let (event_sender, events) = channel();
-        let thread = std::thread::Builder::new().name("inner-archive".to_owned()).spawn(move || {
+        let thread = JoinedThread::spawn("inner-archive", move || {
             let source = BufferedSource::new(Queue { chunks: queue, events: event_sender.clone() });
             archive.verify(Box::new(source), &mut OuterSecrets(event_sender))
         })?;
@@ -109,7 +109,7 @@ impl InnerThread {
                 let _ = reply.send(secrets.fetch().clone());
             }
         }
-        self.thread.join().unwrap_or_else(|_| not_read("its thread panicked; please report this"))
+        self.thread.join().unwrap_or_else(|error| not_read(&error.to_string()))
     }
 }
 

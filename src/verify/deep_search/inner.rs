@@ -1,42 +1,36 @@
 //! Searches a member that is an archive or is compressed, on a thread that pulls what the outer archive pushes.
 
 use std::io;
-use std::sync::mpsc::{SyncSender, sync_channel};
-use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use veritar_core::Area;
 use veritar_core::code::Severity;
-use veritar_io::BufferedSource;
+use veritar_io::{BufferedSource, ConsumerThread};
 
 use super::{DeepResults, DeepSearch};
 use crate::archive::Archive;
 use crate::error::Error;
-use crate::nested::QUEUED_CHUNKS;
 use crate::options::ReadOptions;
 use crate::reader::ArchiveReader;
 
-pub(super) struct InnerSearch {
-    sender: SyncSender<Bytes>,
-    thread: JoinHandle<Result<DeepResults, Error>>,
-}
+pub(super) struct InnerSearch(ConsumerThread<Result<DeepResults, Error>>);
 
 impl InnerSearch {
     pub(super) fn start(search: DeepSearch) -> io::Result<Self> {
-        let (sender, receiver) = sync_channel(QUEUED_CHUNKS);
-        let run =
-            move || read(Archive::inside("", &search.outer_path, Box::new(BufferedSource::new(receiver))), search);
-        Ok(Self { sender, thread: std::thread::Builder::new().spawn(run)? })
+        let thread = ConsumerThread::spawn("inner-search", move |chunks| {
+            let archive = Archive::inside("", &search.outer_path, Box::new(BufferedSource::new(chunks)));
+            read(archive, search)
+        })?;
+        Ok(Self(thread))
     }
 
     pub(super) fn send(&self, bytes: Bytes) {
-        // The thread stops reading after damage, which its results report.
-        let _ = self.sender.send(bytes);
+        self.0.send(bytes);
     }
 
     pub(super) fn finish(self) -> Result<DeepResults, String> {
-        drop(self.sender);
-        self.thread.join().map_err(|_| "a thread panicked".to_owned())?.map_err(|error| error.to_string())
+        let results = self.0.finish().map_err(|error| error.to_string())?;
+        results.map_err(|error| error.to_string())
     }
 }
 

@@ -37,7 +37,8 @@ data = "greetings"
 status = "included"
 "#;
 
-/// A ustar archive of six blocks: `data/`, `data/hello.txt` and its content, `data/link`, and the end-of-archive marker.
+/// A ustar archive of six blocks: `data/`, `data/hello.txt` and its content, `data/link`, and the end-of-archive
+/// marker.
 pub(crate) fn tar() -> Vec<u8> {
     let mut builder = Builder::new(Vec::new());
     for (path, kind, content) in [

@@ -39,8 +39,8 @@ pub fn mke_3_8() -> Vec<Member> {
 fn mke_of(version: &str, settings: usize) -> Vec<Member> {
     let mut members = dumps(version, settings, &SERVICES);
     let folder = format!("./ucp-backup/{}/", TIME * 1000 + 123);
-    let store = include_bytes!("../../it/parts/auth-store.tar.gz");
-    let etcd = include_bytes!("../../it/parts/etcd.backup.db");
+    let store = include_bytes!("../../data/parts/auth-store.tar.gz");
+    let etcd = include_bytes!("../../data/parts/etcd.backup.db");
     members.push(Member::new(&folder, None, 0o755, TIME, "nobody"));
     members.push(Member::new(&format!("{folder}auth-store.tar.gz"), Some(store), 0o644, TIME, "nobody"));
     members.push(Member::new(&format!("{folder}etcd.backup.db"), Some(etcd), 0o600, TIME, "nobody"));
@@ -48,24 +48,24 @@ fn mke_of(version: &str, settings: usize) -> Vec<Member> {
         (
             "./ucp-client-root-ca/",
             &[
-                ("cert.pem", include_bytes!("../../it/parts/pki/ucp-client-root-ca/cert.pem")),
-                ("key.pem", include_bytes!("../../it/parts/pki/ucp-client-root-ca/key.pem")),
+                ("cert.pem", include_bytes!("../../data/parts/pki/ucp-client-root-ca/cert.pem")),
+                ("key.pem", include_bytes!("../../data/parts/pki/ucp-client-root-ca/key.pem")),
             ],
         ),
         (
             "./ucp-cluster-root-ca/",
             &[
-                ("cert.pem", include_bytes!("../../it/parts/pki/ucp-cluster-root-ca/cert.pem")),
-                ("key.pem", include_bytes!("../../it/parts/pki/ucp-cluster-root-ca/key.pem")),
+                ("cert.pem", include_bytes!("../../data/parts/pki/ucp-cluster-root-ca/cert.pem")),
+                ("key.pem", include_bytes!("../../data/parts/pki/ucp-cluster-root-ca/key.pem")),
             ],
         ),
         (
             "./ucp-controller-server-certs/",
             &[
-                ("ca.pem", include_bytes!("../../it/parts/pki/ucp-controller-server-certs/ca.pem")),
-                ("cert.pem", include_bytes!("../../it/parts/pki/ucp-controller-server-certs/cert.pem")),
+                ("ca.pem", include_bytes!("../../data/parts/pki/ucp-controller-server-certs/ca.pem")),
+                ("cert.pem", include_bytes!("../../data/parts/pki/ucp-controller-server-certs/cert.pem")),
                 ("client_ca.pem", b""),
-                ("key.pem", include_bytes!("../../it/parts/pki/ucp-controller-server-certs/key.pem")),
+                ("key.pem", include_bytes!("../../data/parts/pki/ucp-controller-server-certs/key.pem")),
             ],
         ),
     ];
@@ -116,8 +116,8 @@ macro_rules! pem {
     ($name:literal) => {
         (
             $name,
-            include_bytes!(concat!("../../it/parts/pki/volumes/", $name, "/cert.pem")) as &[u8],
-            include_bytes!(concat!("../../it/parts/pki/volumes/", $name, "/key.pem")) as &[u8],
+            include_bytes!(concat!("../../data/parts/pki/volumes/", $name, "/cert.pem")) as &[u8],
+            include_bytes!(concat!("../../data/parts/pki/volumes/", $name, "/key.pem")) as &[u8],
         )
     };
 }

@@ -7,7 +7,7 @@ use veritar_backup::{BackupError, BackupResult, CommandError, CommandFailure, Pu
 use veritar_core::code::Severity;
 use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
 use veritar_history::document::{Receipt, VerifiedBytes};
-use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_text};
+use veritar_report::{ArchiveReport, TextOutput, TextWriter, row_label, styled_verdict, write_row, write_text};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::Verification;
 
@@ -45,7 +45,7 @@ fn write_success(out: &mut dyn TextWriter, result: &BackupResult, published: &Pu
     out.headline(&subject, &format!("published, {}{}", human_bytes(published.bytes), par2.unwrap_or_default()))?;
 
     if let Some(outcome) = &result.outcome {
-        out.prose("  checked   ", &describe_checks(outcome, &result.receipt))?;
+        out.prose(&row_label("checked"), &describe_checks(outcome, &result.receipt))?;
     }
     write_deleted(out, result)
 }
@@ -68,8 +68,8 @@ fn write_deleted(out: &mut dyn TextWriter, result: &BackupResult) -> io::Result<
     let deleted: Vec<_> = result.expired.archives.iter().chain(&result.expired_failed.archives).collect();
     match deleted[..] {
         [] => Ok(()),
-        [path] => writeln!(out, "  deleted   {}", escaped_path(path.file_name().unwrap_or_default().as_ref())),
-        _ => writeln!(out, "  deleted   {} older archives", deleted.len()),
+        [path] => write_row(out, "deleted", escaped_path(path.file_name().unwrap_or_default().as_ref())),
+        _ => write_row(out, "deleted", format!("{} older archives", deleted.len())),
     }
 }
 
@@ -122,7 +122,7 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
     }
 
     if let Some(path) = &result.failed_file {
-        writeln!(out, "  {:<9} {}", failed_file_label(path), escaped_path(path))?;
+        write_row(out, failed_file_label(path), escaped_path(path))?;
     }
     write_deleted(out, result)?;
     result.receipt.warnings.iter().try_for_each(|warning| writeln!(out, "{WARNING_LABEL}{}", escaped_message(warning)))
@@ -137,17 +137,17 @@ fn write_command_failure(
 ) -> io::Result<()> {
     let problem = format!("no backup was published, because the command {}", error.cause);
     out.headline(&format!("{} ", styled_verdict(overall(result))), &escaped_message(&problem))?;
-    writeln!(out, "  command   {}", escaped_message(&error.command))?;
+    write_row(out, "command", escaped_message(&error.command))?;
 
     let lines = error.last_stderr_lines();
     if lines.last().map(String::as_str) != last_message {
-        lines.iter().try_for_each(|line| writeln!(out, "  stderr    {line}"))?;
+        lines.iter().try_for_each(|line| write_row(out, "stderr", line))?;
     }
     // For an exit code, only the command's own output can say what to do.
     match error.cause {
-        CommandFailure::Exit(_) if lines.is_empty() => writeln!(out, "  stderr    no output"),
+        CommandFailure::Exit(_) if lines.is_empty() => write_row(out, "stderr", "no output"),
         CommandFailure::Exit(_) => Ok(()),
-        _ => out.prose("  fix       ", error.cause.next_step()),
+        _ => out.prose(&row_label("fix"), error.cause.next_step()),
     }
 }
 

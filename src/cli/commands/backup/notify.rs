@@ -5,13 +5,10 @@
 //! end. Neither therefore prolongs the downtime of a product. The exception is an alarm, such as an engine that does
 //! not restart. An alarm is reported at once.
 
-use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{self, Child, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -19,7 +16,9 @@ use std::time::{Duration, Instant};
 use anstream::StripStream;
 use clap::{Args as ClapArgs, ValueEnum};
 use rustix::process::{Pid, Signal, kill_process_group};
-use veritar_backup::{BackupError, BackupResult, PingEvent, PingUrl, receipt_of_refusal};
+use veritar_backup::{
+    BackupError, BackupResult, Command, PingEvent, PingUrl, isolated_with_user_locale, receipt_of_refusal,
+};
 use veritar_core::escaped_message;
 use veritar_history::document::Overall;
 use veritar_report::styled_verdict;
@@ -81,7 +80,7 @@ pub(super) enum NotifyOn {
 /// Sends the notifications of one run, according to validated [`NotifyArgs`].
 pub(super) struct Notifier {
     /// The program of `--notify` and its arguments.
-    command: Option<(OsString, Vec<OsString>)>,
+    command: Option<Command>,
     on: NotifyOn,
     ping: Option<PingUrl>,
     /// A warning for the receipt if the program of `--notify` does not exist.
@@ -125,10 +124,8 @@ impl RunEnd {
 
 impl NotifyArgs {
     /// Returns the program of `--notify` and its arguments.
-    fn program_and_args(&self) -> Result<Option<(OsString, Vec<OsString>)>, CliError> {
-        let Some(text) = &self.notify else { return Ok(None) };
-        let command = parse_command("--notify", text)?;
-        Ok(Some((command.program, command.args)))
+    fn notify_command(&self) -> Result<Option<Command>, CliError> {
+        self.notify.as_deref().map(|text| parse_command("--notify", text)).transpose()
     }
 
     /// Returns the URL of the monitoring service, from `--ping` or `--ping-file`.
@@ -148,9 +145,9 @@ impl NotifyArgs {
 
 impl Notifier {
     pub(super) fn new(args: &NotifyArgs) -> Result<Self, CliError> {
-        let command = args.program_and_args()?;
+        let command = args.notify_command()?;
         let ping = args.ping_url()?;
-        let problem = command.as_ref().and_then(|(program, _)| missing_program_warning(program));
+        let problem = command.as_ref().and_then(missing_program_warning);
         Ok(Self { command, on: args.notify_on, ping, problem, alarm: Mutex::default() })
     }
 
@@ -221,16 +218,16 @@ impl Notifier {
             }
         }
 
-        if let Some((program, args)) = &self.command
+        if let Some(notify) = &self.command
             && (self.on == NotifyOn::Always || end.exit != Exit::Pass || end.has_new_warnings)
         {
             let summary = text.lines().next().unwrap_or_default();
             let summary = summary.get(..summary.floor_char_boundary(MAX_SUMMARY_BYTES)).unwrap_or_default();
-            let mut command = notify_command(program, args);
+            let mut command = prepare(notify);
             command.env("VERITAR_VERDICT", end.exit.verdict().as_str());
             command.env("VERITAR_EXIT_CODE", end.exit.number().to_string()).env("VERITAR_SUMMARY", summary);
             if let Err(reason) = run(&mut command, &end.json) {
-                let program = escaped_message(&program.to_string_lossy());
+                let program = escaped_message(&notify.program.to_string_lossy());
                 output::print_warning(&format!("notification by `{program}` failed: {reason}; check --notify"));
                 is_sent = false;
             }
@@ -240,45 +237,28 @@ impl Notifier {
 }
 
 /// Returns a warning if the program of `--notify` cannot be run.
-fn missing_program_warning(program: &OsString) -> Option<String> {
-    if can_run(program) {
+fn missing_program_warning(notify: &Command) -> Option<String> {
+    if notify.is_installed() {
         return None;
     }
-    let program = escaped_message(&program.to_string_lossy());
+    let program = escaped_message(&notify.program.to_string_lossy());
     Some(format!(
         "failures cannot be reported, because the program `{program}` was not found or is not \
         executable; check --notify"
     ))
 }
 
-/// Whether `program` is an executable file, searched in `PATH` as a shell would do.
-fn can_run(program: &OsString) -> bool {
-    let is_program = |path: PathBuf| {
-        std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-    };
-    if program.as_encoded_bytes().contains(&b'/') {
-        return is_program(program.into());
-    }
-    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
-        .any(|directory| is_program(directory.join(program)))
-}
-
 /// Builds the notification command. It inherits neither veritar's environment variables nor its file descriptors,
 /// because they can contain secrets. Its output goes to standard error.
-fn notify_command(program: &OsString, args: &[OsString]) -> Command {
-    // Descriptors 0 to 2 are the standard streams, which are set below.
-    close_fds::set_fds_cloexec_threadsafe(3, &[]);
-    let mut command = Command::new(program);
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VERITAR_")) {
-        command.env_remove(name);
-    }
+fn prepare(notify: &Command) -> process::Command {
+    let mut command = isolated_with_user_locale(&notify.program);
     let stderr = || io::stderr().as_fd().try_clone_to_owned().map_or_else(|_| Stdio::null(), Stdio::from);
-    command.args(args).process_group(0).stdin(Stdio::piped()).stdout(stderr()).stderr(stderr());
+    command.args(&notify.args).stdin(Stdio::piped()).stdout(stderr()).stderr(stderr());
     command
 }
 
 /// Runs the notification command with `input` on its standard input. The error describes why it failed.
-fn run(command: &mut Command, input: &[u8]) -> Result<(), String> {
+fn run(command: &mut process::Command, input: &[u8]) -> Result<(), String> {
     let mut child = command.spawn().map_err(|error| error.to_string())?;
     if let Some(mut stdin) = child.stdin.take() {
         let input = input.to_vec();
@@ -313,12 +293,13 @@ fn wait(child: &mut Child, timeout: Duration) -> io::Result<Option<ExitStatus>> 
 #[cfg(test)]
 mod tests {
     use std::io::Read as _;
+    use std::os::unix::process::CommandExt as _;
 
     use super::*;
 
     #[test]
     fn the_timeout_also_kills_the_children_of_the_program() {
-        let mut command = Command::new("sh");
+        let mut command = process::Command::new("sh");
         command.args(["-c", "(echo started; sleep 60; echo survived) & wait"]).process_group(0).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let mut stdout = child.stdout.take().unwrap();

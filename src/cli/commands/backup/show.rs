@@ -8,7 +8,7 @@ use std::path::Path;
 use veritar_backup::{BackupError, BackupOptions, BackupResult, Expired, PlannedStep, Preview, Target};
 use veritar_core::{escaped_message, escaped_path, human_bytes, human_duration};
 use veritar_history::document::{Overall, VerifiedBytes};
-use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_json_pretty, write_text};
+use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_json_pretty, write_row, write_text};
 use veritar_verify::Verdict;
 
 use super::args::CommonArgs;
@@ -70,10 +70,10 @@ pub(super) fn new_warnings(out: &mut dyn Write, result: &BackupResult) -> std::i
 
 fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool) -> std::io::Result<()> {
     for (name, value) in &result.receipt.facts {
-        writeln!(out, "  {name:<9} {value}")?;
+        write_row(out, name, value)?;
     }
     if let Some(published) = &result.published {
-        writeln!(out, "  {:<9} {}", "receipt", escaped_path(&published.receipt))?;
+        write_row(out, "receipt", escaped_path(&published.receipt))?;
         // The receipt describes the PAR2 files even if they were not completed, because they are written after it.
         let may_lack_par2 =
             result.errors.iter().any(|error| matches!(error, BackupError::Parity(_)) || error.is_stopped());
@@ -81,22 +81,18 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
             && !may_lack_par2
         {
             let (replaced, blocks, size) = (par2.recovery_blocks, par2.blocks, human_bytes(par2.block_bytes));
-            writeln!(out, "  {:<9} {}%: can replace {replaced} of {blocks} blocks of {size}", "par2", par2.percent)?;
+            let value = format!("{}%: can replace {replaced} of {blocks} blocks of {size}", par2.percent);
+            write_row(out, "par2", value)?;
         }
     }
     if let Some(path) = &result.failed_file {
-        writeln!(out, "  {:<9} {}", failed_file_label(path), escaped_path(path))?;
+        write_row(out, failed_file_label(path), escaped_path(path))?;
     }
     if result.receipt.verified == Some(VerifiedBytes::BeforeEncryption) {
-        writeln!(
-            out,
-            "  {:<9} the data before encryption, because no key to decrypt the archive was \
-                       given",
-            "verified"
-        )?;
+        write_row(out, "verified", "the data before encryption, because no key to decrypt the archive was given")?;
     }
     for path in result.expired.archives.iter().chain(&result.expired_failed.archives) {
-        writeln!(out, "  {:<9} {}", "deleted", escaped_path(path))?;
+        write_row(out, "deleted", escaped_path(path))?;
     }
 
     for warning in &result.receipt.warnings {
@@ -216,10 +212,10 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
 
     for (path, reasons) in &preview.expired.kept {
         let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
-        writeln!(out, "  {:<9} {} ({})", "keeps", escaped_path(path), reasons.join(", "))?;
+        write_row(out, "keeps", format!("{} ({})", escaped_path(path), reasons.join(", ")))?;
     }
     for (name, value) in &preview.inspection.facts {
-        writeln!(out, "  {name:<9} {value}")?;
+        write_row(out, name, value)?;
     }
     for warning in &preview.warnings {
         writeln!(out, "warning: {}", escaped_message(warning))?;

@@ -13,8 +13,6 @@ use crate::cli::terminal::exit::Exit;
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
 /// The time that the extraction gets to stop by itself.
 const GRACE_PERIOD: Duration = Duration::from_millis(500);
 
@@ -23,14 +21,8 @@ pub(super) struct WatchedStaging(Arc<Staging>);
 
 pub(super) fn discarded_on_signal(staging: Staging, signals: &Signals) -> WatchedStaging {
     let staging = Arc::new(staging);
-    let (watched, signals) = (Arc::downgrade(&staging), signals.clone());
-    let watch = move || {
-        let signal = loop {
-            match signals.received() {
-                Some(signal) => break signal,
-                None => thread::sleep(POLL_INTERVAL),
-            }
-        };
+    let watched = Arc::downgrade(&staging);
+    let clean_up = move |signal: u8| {
         thread::sleep(GRACE_PERIOD);
         // If the target has already been published, the run ends in the ordinary way.
         if watched.upgrade().is_some_and(|staging| staging.discard()) {
@@ -38,7 +30,7 @@ pub(super) fn discarded_on_signal(staging: Staging, signals: &Signals) -> Watche
         }
     };
     // Without this thread, a signal still stops the extraction as soon as the next bytes arrive.
-    let _ = thread::Builder::new().name("signals".to_owned()).spawn(watch);
+    let _ = signals.on_signal(clean_up);
     WatchedStaging(staging)
 }
 

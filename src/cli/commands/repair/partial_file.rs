@@ -3,8 +3,7 @@
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
-use std::{fs, process, thread};
+use std::{fs, process};
 
 use tempfile::NamedTempFile;
 use veritar_io::{Source, open_file};
@@ -12,9 +11,6 @@ use veritar_verify::NewFile;
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::signals::Signals;
-
-/// How often the thread that cleans up looks for a signal.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The paths of all partial files that have been created so far.
 #[derive(Clone, Default)]
@@ -29,15 +25,7 @@ impl PartialFiles {
     pub(super) fn removed_on_signal() -> Result<Self, CliError> {
         let (files, signals) = (Self::default(), Signals::register()?);
         let watched = files.clone();
-        let watch = move || {
-            loop {
-                if let Some(signal) = signals.received() {
-                    watched.remove_and_exit(signal);
-                }
-                thread::sleep(POLL_INTERVAL);
-            }
-        };
-        let started = thread::Builder::new().name("signals".to_owned()).spawn(watch);
+        let started = signals.on_signal(move |signal| watched.remove_and_exit(signal));
         started.map_err(|error| CliError::InputOutput(format!("failed to start a thread: {error}")))?;
         Ok(files)
     }

@@ -4,7 +4,10 @@ use std::io;
 use std::path::Path;
 
 use anstyle::AnsiColor;
-use veritar_core::{Area, Condition, Container, Finding, code, counted, escaped_message, escaped_path, shell_quoted};
+use veritar_core::{
+    Area, Condition, Container, Finding, LayerFormat, SuffixRole, code, counted, escaped_message, escaped_path,
+    last_suffix_role, shell_quoted,
+};
 use veritar_envelope::Undone;
 use veritar_report::TextWriter;
 use veritar_verify::document::RepairStatus;
@@ -95,8 +98,8 @@ fn add_unreadable(text: &mut TextReport, finished: &Finished<'_>) {
     }
 
     let has = |wanted: &code::Code| damage.iter().any(|finding| finding.code == wanted);
-    let name = args.archive.name().to_ascii_lowercase();
-    let is_encrypted = [".gpg", ".pgp", ".asc"].iter().any(|suffix| name.ends_with(suffix));
+    let is_encrypted =
+        last_suffix_role(args.archive.name().as_bytes()) == Some(SuffixRole::Layer(LayerFormat::OpenPgp));
     let is_secret_missing = damage.iter().any(lacks_secret);
     // The session key is stored at the start of an encrypted archive. Damage there looks like a wrong passphrase, or
     // makes the archive unreadable although no secret is missing.

@@ -110,7 +110,7 @@ fn a_url_is_taken_apart() {
     assert_eq!(url.with_file_name("b.tar").unwrap().to_string(), "s3://bucket/daily/b.tar");
 }
 
-// These calls need a store, so they are only compiled here. The tests in `tests/it/io/object` run them.
+// These calls need a store, so they are only compiled here. The tests in `tests/formats/io/object` run them.
 const _: fn(&ObjectUrl) -> io::Result<Archive> = |url| {
     let lock = ObjectLock { mode: ObjectLockMode::Governance, duration: Duration::from_secs(60) };
     url.check_object_lock()?;

@@ -1,0 +1,9 @@
+-- phpMyAdmin SQL Dump
+-- version 3.4.10
+/*!40101 SET @OLD_COLLATION_CONNECTION=@@COLLATION_CONNECTION */;
+-- Database: `shop`
+CREATE TABLE `goods` (`id` int);
+INSERT INTO `goods` (`id`) VALUES
+(1),
+(2);
+/*!40101 SET COLLATION_CONNECTION=@OLD_COLLATION_CONNECTION */;

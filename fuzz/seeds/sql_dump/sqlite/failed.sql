@@ -1,0 +1,8 @@
+PRAGMA foreign_keys=OFF;
+BEGIN TRANSACTION;
+.bail on
+CREATE TABLE Goods(id);
+/* CORRUPTION ERROR */
+ALTER TABLE goods RENAME TO stock;
+CREATE TRIGGER t AFTER DELETE ON stock BEGIN SELECT 1; END;
+ROLLBACK; -- due to errors

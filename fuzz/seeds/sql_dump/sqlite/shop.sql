@@ -1,0 +1,14 @@
+PRAGMA foreign_keys=OFF;
+BEGIN TRANSACTION;
+CREATE TABLE goods(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, photo BLOB);
+INSERT INTO goods VALUES(-3,replace('two\nlines','\n',char(10)),NULL);
+INSERT INTO goods VALUES(1,'bread',X'00ff');
+INSERT INTO goods VALUES(2,'it''s',NULL);
+CREATE TABLE [Order Log](`at` TEXT);
+INSERT INTO "Order Log" VALUES('now');
+DELETE FROM sqlite_sequence;
+INSERT INTO sqlite_sequence VALUES('goods',2);
+CREATE INDEX by_name ON goods(name);
+CREATE VIEW names AS SELECT goods.name FROM goods;
+CREATE TRIGGER logged AFTER INSERT ON goods BEGIN INSERT INTO [Order Log] VALUES(new.name); END;
+COMMIT;

@@ -1,0 +1,99 @@
+//! Compares the answers about simulated jobs with what happened to those jobs.
+
+use std::collections::BTreeSet;
+
+use jiff::tz::TimeZone;
+use serde_json::Value;
+use support::by_tier;
+use support::shell::Shell;
+use veritar_audit::{Audit, AuditOptions, Readiness, audit};
+use veritar_history::document::{ArchiveRecord, Overall};
+
+use super::jobs::{File, History, Mishap, history};
+use super::json_of;
+
+fn audit_of(history: &History) -> Audit {
+    let record = |file: &File| ArchiveRecord {
+        source: file.path.clone(),
+        verdict: if file.is_truncated { Overall::Fail } else { Overall::Pass },
+        bytes: 1000,
+        modified: Some(file.modified),
+        newest_member: Some(file.newest_member),
+        ..ArchiveRecord::default()
+    };
+    let mut records: Vec<ArchiveRecord> = history.files.iter().map(record).collect();
+    records.sort_by(|one, other| one.source.cmp(&other.source));
+    let mut options = AuditOptions::at(history.now);
+    options.grouping.zone = TimeZone::posix(history.zone).unwrap();
+    audit(&records, &options)
+}
+
+#[test]
+fn mishaps_are_noticed_and_healthy_jobs_are_ready() {
+    let (mut healthy, mut false_alarms, mut overlooked) = (0, 0, 0);
+    for history in (0..by_tier(2000, 20_000)).map(history).filter(|history| !history.hides_schedule) {
+        let audit = audit_of(&history);
+        let is_quiet = audit.verdict == Readiness::Ready && !audit.needs_attention();
+        let is_healthy = history.mishap == Mishap::None;
+        // Files that each count as a series are quiet only until someone sets a maximum age.
+        let is_grouped = audit.series.listed.len() == history.files.iter().filter(|file| file.is_newest).count();
+        let is_wrong = if is_healthy { !is_quiet || !is_grouped } else { is_quiet };
+        healthy += usize::from(is_healthy);
+        if is_wrong {
+            *if is_healthy { &mut false_alarms } else { &mut overlooked } += 1;
+            let names: Vec<&str> = audit.series.listed.iter().map(|series| &*series.name).collect();
+            let mut findings = audit.series.listed.iter().flat_map(|series| &series.findings);
+            let finding = findings.find(|finding| finding.code.id != "audit/completeness-unknown");
+            println!(
+                "{}: {} series, {:?}, {:?}",
+                history.description,
+                names.len(),
+                &names[..names.len().min(3)],
+                finding.map(|finding| &finding.message)
+            );
+        }
+    }
+    println!("{false_alarms} of {healthy} healthy histories are wrong; {overlooked} mishaps were overlooked");
+    assert!(overlooked == 0 && false_alarms * 50 <= healthy);
+}
+
+/// Writes the archives with GNU tar. Only the newest of each source lacks the member `old`.
+fn write(history: &History) -> Shell {
+    let mut script = "mkdir work; seq 3000 > data; echo 1 > old\n".to_owned();
+    for File { path, modified, newest_member, is_newest, is_truncated } in &history.files {
+        let (directory, members) = (path.rsplit_once('/').unwrap().0, if *is_newest { "data" } else { "data old" });
+        let cut = if *is_truncated { format!("truncate -s 900 '{path}';") } else { String::new() };
+        script += &format!(
+            "mkdir -p '{directory}'; tar --mtime={newest_member} -cz {members} > '{path}'; {cut} touch -d {modified} '{path}'\n"
+        );
+    }
+    Shell::new(&script)
+}
+
+fn texts<'a>(items: &'a Value, field: &str) -> BTreeSet<&'a str> {
+    items.as_array().unwrap().iter().filter_map(|item| item[field].as_str()).collect()
+}
+
+/// `verify` and `rehearse` choose archives before they read them, so they cannot use the times of members.
+#[test]
+fn all_commands_agree_on_the_newest_backups() {
+    let sample = (0..).map(history).filter(|history| !history.needs_members && history.files.len() < 25);
+    for history in sample.take(by_tier(8, 40)) {
+        let (shell, about) = (write(&history), &history.description);
+        let run = |command: &str| json_of(&shell, &format!("TZ={} veritar {command} b --threads 1", history.zone));
+        let newest: BTreeSet<&str> =
+            history.files.iter().filter(|file| file.is_newest).map(|file| &*file.path).collect();
+        let limit = format!("--at {} --max-age {}h", history.now, history.hours_between_runs + 12);
+        let expected_exit = i32::from(history.mishap != Mishap::None);
+
+        let (exit, report) = run(&format!("audit {limit}"));
+        assert_eq!((exit, &texts(&report["series"], "newest")), (expected_exit, &newest), "{about}");
+        assert_eq!(run(&format!("verify --allow-unknown {limit}")).0, expected_exit, "{about}");
+        assert_eq!(texts(&run("rehearse --work-dir work").1["archives"], "source"), newest, "{about}");
+        if history.mishap != Mishap::Truncated {
+            let found = shell.ok(&format!("TZ={} veritar find old b --format jsonl", history.zone));
+            let found: Value = found.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()).collect();
+            assert_eq!(texts(&found, "removed_in"), newest, "{about}");
+        }
+    }
+}

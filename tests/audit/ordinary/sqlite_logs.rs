@@ -1,0 +1,49 @@
+//! Puts restored SQLite files in the place of a database whose program was killed, and asks `sqlite3` for the rows.
+
+use support::program;
+use support::shell::Shell;
+
+/// `crash SQL` leaves `data/app.db` with a log. `put_back FILE` runs the steps of the audit, and moves aside the files
+/// that their warning names. It then replaces the database, and prints the number of rows.
+const FUNCTIONS: &str = r#"
+    mkdir b data; seq 90000 > data/other
+    day() { date -u -d "$1 days ago" +%F; }
+    crash() {
+        sqlite3 data/app.db '.dbconfig no_ckpt_on_close on' 'pragma journal_mode = wal' "$1" > log
+        test -s data/app.db-wal
+    }
+    fill='create table orders as with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000) select i from n'
+    put_back() {
+        crash 'delete from orders where i > 10'
+        veritar audit b --format json > report || test $? = 1
+        jq -r '.series[].steps[].command // empty' report | bash -e > log 2>&1
+        for suffix in $(jq -r '.series[].steps[-1].warning // empty' report | grep -oE ' -[a-z]+'); do
+            rm -f data/app.db$suffix
+        done
+        file=$(echo $1); mv $file data/app.db
+        if test -e $file-wal; then mv $file-wal data/app.db-wal; fi
+        sqlite3 data/app.db 'select count(*) from orders'
+    }
+"#;
+
+#[test]
+fn the_steps_keep_an_old_log_away_from_the_restored_database() {
+    if !["bash", "date", "grep", "gzip", "jq", "seq", "sqlite3", "tar"].iter().all(|name| program(name)) {
+        return;
+    }
+    for backup in [
+        "cp data/app.db b; put_back 'restored-*/app.db'",
+        "sqlite3 data/app.db .dump > b/app.sql; put_back 'restored-*.sqlite'",
+        "tar -czf b/site.tgz data; put_back 'restored-*/data/app.db'",
+        // The newest archive of the chain does not have the database.
+        "touch -d 2020-01-01 data/*; tar -g snar -cf b/site-$(day 1).tar data; seq 9 > data/new
+         tar -g snar -cf b/site-$(day 0).tar data; put_back 'restored-*/data/app.db'",
+        // The newest backup has lost the database.
+        "for age in 4 3 2 1; do tar -cf b/site-$(day $age).tar data; done
+         tar -cf b/site-$(day 0).tar data/other; put_back 'recovered-*/data/app.db'",
+    ] {
+        let out = Shell::new("")
+            .ok(&format!("{FUNCTIONS}sqlite3 data/app.db 'pragma journal_mode = wal' \"$fill\" > log; {backup}"));
+        assert_eq!(out, "3000\n", "{backup}");
+    }
+}

@@ -1,0 +1,200 @@
+//! Opens HTML reports in headless Chromium, and uses them as a person would.
+
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Output;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use support::launch::{self, tool};
+use support::shell::Shell;
+use support::{Need, corpus, program, skip};
+
+/// Runs a script if it is not escaped, or hides the rest of the page.
+const HOSTILE_NAME: &str = "<img src=x onerror=alert(1)>&lt;<!--<script>.tar";
+const HOSTILE_TEXT: &str = "</script></pre><script>alert(2)</script>";
+/// Checks for everyone who cannot see or use a mouse: <https://github.com/dequelabs/axe-core>. `.ci/install` installs
+/// it.
+const AXE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/node_modules/axe-core/axe.min.js");
+
+fn veritar(folder: &Path, arguments: &[&str]) -> Output {
+    launch::veritar().args(arguments).current_dir(folder).output().unwrap()
+}
+
+/// Opens the page with more scripts, which its policy is made to allow. The last one calls `report` with a list of
+/// problems.
+fn problems(page: &Path, checks: &str) -> Vec<String> {
+    let axe = std::fs::read_to_string(AXE).unwrap_or_else(|_| {
+        skip(Need::File(AXE));
+        String::new()
+    });
+    let mut text = std::fs::read_to_string(page).unwrap();
+    let (mut scripts, mut digests) = (String::new(), String::new());
+    for script in [&axe, include_str!("checks.js"), checks] {
+        write!(scripts, "<script>{script}</script>").unwrap();
+        write!(digests, "'sha256-{}' ", BASE64_STANDARD.encode(Sha256::digest(script))).unwrap();
+    }
+    text = text.replacen("script-src ", &format!("script-src {digests}"), 1);
+    let end = text.rfind("</html>").unwrap();
+    text.insert_str(end, &scripts);
+    let folder = tempfile::tempdir().unwrap();
+    let copy = folder.path().join("page.html");
+    std::fs::write(&copy, text).unwrap();
+
+    let mut browser = tool("chromium");
+    browser.args([
+        "--headless",
+        "--disable-gpu",
+        "--disable-quic",
+        "--no-first-run",
+        "--disable-background-networking",
+    ]);
+    browser.args(["--disable-component-update", "--disable-sync", "--enable-logging=stderr", "--window-size=1280,900"]);
+    if rustix::process::geteuid().is_root() {
+        browser.arg("--no-sandbox");
+    }
+    browser.arg(format!("--user-data-dir={}", folder.path().join("profile").display()));
+    browser.args(["--virtual-time-budget=60000", "--dump-dom"]).arg(&copy);
+    let output = browser.output().unwrap();
+    let (shown, log) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let problems = shown.split_once("<pre id=\"problems\">").and_then(|(_, rest)| rest.split_once("</pre>"));
+    let Some((problems, _)) = problems else { panic!("no result: {shown}\n{log}") };
+    let mut problems: Vec<String> = problems.lines().map(str::to_owned).collect();
+    // Also says what the policy of the page refused.
+    problems.extend(log.lines().filter(|line| line.contains("CONSOLE")).map(str::to_owned));
+    problems
+}
+
+#[test]
+#[ignore = "nightly: renders a very large page in a browser"]
+fn fifty_thousand_findings_can_be_searched() {
+    if !program("chromium") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let finding = |severity: &str, message: &str| {
+        json!({
+            "code": "tar/header", "severity": severity, "message": message, "why": HOSTILE_TEXT, "help": "get another copy",
+        })
+    };
+    // Old backups would add a finding about the stopped job.
+    let now = jiff::Timestamp::now().as_second();
+    let archive = |number: i64| {
+        let findings: Vec<Value> =
+            (0..100).map(|item| finding("info", &format!("item-{:05}", 100 * number + item))).collect();
+        json!({
+            "source": format!("/backups/swarm-{number}.tar"), "verdict": "pass", "bytes": 1_000_000 + number,
+            "made": jiff::Timestamp::from_second(now - (500 - number) * 600).unwrap().to_string(),
+            "rules": [{"id": "swarm", "product": "swarm", "title": "Swarm", "captures": {"cluster": "one"}}],
+            "findings": findings,
+        })
+    };
+    let mut archives: Vec<Value> = (0..500).map(archive).collect();
+    let last = archives.last_mut().unwrap();
+    last["source"] = json!(HOSTILE_NAME);
+    last["verdict"] = json!("fail");
+    last["rules"][0]["product"] = json!("ucp");
+    last["rules"][0]["title"] = json!(HOSTILE_TEXT);
+    last["rules"][0]["captures"]["version"] = json!("3.4.5");
+    last["findings"][0] = finding("error", HOSTILE_TEXT);
+    last["layers"] = json!([{"format": "gzip", "integrity": "verified"}, {"format": "tar"}]);
+    let report = json!({"schema": 1, "tool": {"name": "veritar"}, "verdict": "fail", "archives": archives});
+    std::fs::write(folder.path().join("all.json"), report.to_string()).unwrap();
+    let output = veritar(folder.path(), &["audit", "all.json", "--quiet", "--report", "html=page.html"]);
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+
+    let found = problems(&folder.path().join("page.html"), include_str!("audit.js"));
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn a_damaged_archive_is_explained() {
+    if !program("chromium") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let archive = corpus().join("bad/gzip-checksum.tar.gz");
+    let output = veritar(folder.path(), &["verify", archive.to_str().unwrap(), "--report", "html=page.html"]);
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+    let found = problems(&folder.path().join("page.html"), include_str!("verify.js"));
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+#[ignore = "nightly: starts a browser for one layout"]
+fn eight_products_fit_on_the_page() {
+    if !program("chromium") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let archives = [
+        "good/swarm.tgz",
+        "good/ucp-mke-3.4.5.tar",
+        "good/dtr-2.9.4-metadata.tar",
+        "kept/registry-2.8.2.tar",
+        "good/shop.db.gz",
+        "good/shop.sql.gz",
+        "kept/shop.pgdump",
+        "bad/empty.tar",
+    ];
+    let archives = archives.map(|name| corpus().join(name).to_str().unwrap().to_owned());
+    std::fs::create_dir(folder.path().join("nothing")).unwrap();
+    let arguments: Vec<&str> = ["verify", "nothing", "--report", "html=page.html"]
+        .into_iter()
+        .chain(archives.iter().map(String::as_str))
+        .collect();
+    let output = veritar(folder.path(), &arguments);
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+    let found = problems(&folder.path().join("page.html"), include_str!("many.js"));
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn a_page_replaces_only_an_earlier_page() {
+    let folder = tempfile::tempdir().unwrap();
+    let page = folder.path().join("page.html");
+    let archive = corpus().join("good/ucp-mke-3.4.5.tar");
+    let verify = || veritar(folder.path(), &["verify", archive.to_str().unwrap(), "--report", "html=page.html"]);
+    assert!(verify().status.success());
+    let first = std::fs::read_to_string(&page).unwrap();
+    // The page has the report as text, for readers without scripts.
+    assert!(first.contains("PASS ") && first.contains("ucp-mke-3.4.5.tar: "), "{first}");
+    assert!(verify().status.success());
+
+    let other = "<!doctype html>\n<title>Report by somebody</title>\n";
+    std::fs::write(&page, other).unwrap();
+    assert_eq!(verify().status.code(), Some(2));
+    assert_eq!(std::fs::read_to_string(&page).unwrap(), other);
+}
+
+#[test]
+fn a_page_does_not_list_the_blobs_of_a_registry() {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = corpus().join("good/images-by-id.tar.gz");
+    let arguments = ["audit", archive.to_str().unwrap(), "--parts", "images", "--report", "json=all.json", "--report"];
+    let output = veritar(folder.path(), &[&arguments[..], &["html=page.html"]].concat());
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+    let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    assert!(read("all.json").contains(r#""blobs":"#));
+    assert!(!read("page.html").contains(r#""blobs":"#));
+}
+
+#[test]
+#[ignore = "nightly: starts a browser"]
+fn failures_come_first_and_dates_come_from_names() {
+    if !program("chromium") {
+        return;
+    }
+    // The inconclusive archive is the older one, and both files were written just now.
+    let shell =
+        Shell::new("seq 9000 > data; tar -czf app-2020-01-02.tgz data; head -c 900 app-*.tgz > app-2020-01-03.tgz");
+    shell.run("veritar verify . --report html=page.html");
+    let directory = tempfile::tempdir().unwrap();
+    let page = directory.path().join("page.html");
+    std::fs::write(&page, shell.read("page.html")).unwrap();
+
+    let found = problems(&page, include_str!("order.js"));
+    assert!(found.is_empty(), "{found:#?}");
+}

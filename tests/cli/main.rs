@@ -1,0 +1,39 @@
+//! Tests of the command line: options, configuration, output and the smaller commands.
+//!
+//! `project` tests the manual, the examples and the packages.
+
+#![expect(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
+#![expect(unreachable_pub, reason = "the modules of a test program are not exported")]
+
+mod audit_options;
+mod backup_options;
+mod basics;
+mod compared;
+mod completions;
+mod config;
+mod core_dumps;
+mod diff;
+mod diff_directory;
+mod find;
+mod first_steps;
+mod help;
+mod job;
+mod many;
+mod names;
+mod outputs;
+mod passphrase_files;
+mod project;
+mod reading_options;
+mod rules_drafts;
+mod rules_from_several;
+mod rules_init;
+mod rules_test;
+mod saved_texts;
+mod secrets_in_urls;
+mod shelf;
+mod short_reports;
+mod site;
+mod suffixes;
+mod terminal;
+mod trust;
+mod unlock_swarm;

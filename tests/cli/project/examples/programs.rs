@@ -1,0 +1,50 @@
+//! Runs the Rust programs in `examples/` on a backup that Docker wrote, and on a truncated copy of it.
+
+#[expect(dead_code, reason = "the tests do not call `main`")]
+#[path = "../../../../examples/check_backup.rs"]
+mod check_backup;
+#[expect(dead_code, reason = "the tests do not call `main`")]
+#[path = "../../../../examples/restore_files.rs"]
+mod restore_files;
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use support::{corpus, scratch};
+use veritar::Verdict;
+
+fn intact() -> PathBuf {
+    corpus().join("kept/swarm-20.10.24.tgz")
+}
+
+fn truncated(directory: &Path) -> PathBuf {
+    let bytes = fs::read(intact()).unwrap();
+    let path = directory.join("short.tgz");
+    fs::write(&path, &bytes[..bytes.len() - 4]).unwrap();
+    path
+}
+
+#[test]
+fn check_backup_tells_an_intact_archive_from_a_truncated_one() {
+    let dump = corpus().join("good/shop.sql.gz");
+    assert_eq!(check_backup::check(&dump, &mut io::sink()).unwrap(), Verdict::Pass);
+
+    let directory = scratch();
+    let mut output = Vec::new();
+    assert_eq!(check_backup::check(&truncated(directory.path()), &mut output).unwrap(), Verdict::Fail);
+    assert!(String::from_utf8(output).unwrap().contains("gzip/truncated"));
+}
+
+#[test]
+fn restore_files_extracts_the_selection_only_from_an_intact_archive() {
+    let directory = scratch();
+    let target = directory.path().join("restored");
+    let paths = ["var/lib/docker/swarm/certificates".into()];
+
+    assert!(restore_files::restore(&truncated(directory.path()), &target, &paths, &mut io::sink()).is_err());
+    assert!(!target.exists());
+
+    restore_files::restore(&intact(), &target, &paths, &mut io::sink()).unwrap();
+    assert!(target.join("var/lib/docker/swarm/certificates/swarm-node.key").is_file());
+    assert!(!target.join("var/lib/docker/swarm/raft").exists());
+}

@@ -1,0 +1,113 @@
+//! The paths, patterns and options that decide which members are extracted, and under which names.
+
+use std::os::unix::fs::MetadataExt as _;
+
+use serde_json::json;
+use support::by_tier;
+use veritar_testkit::extraction::pack;
+use veritar_testkit::tarball::{Header, Tarball};
+
+use super::site::{NONE, Site};
+
+#[test]
+fn paths_and_patterns_select_members() {
+    let site = Site::new();
+    let names = ["./app/config/app.yml", "./app/config/key.pem", "./app/config.old", "./cert.pem", "./odd[1].txt"];
+    site.write("archive", pack(&names.map(|name| ('f', name, ""))));
+    let cases: [(&str, &[&str]); 6] = [
+        ("app/config", &["app/config/app.yml", "app/config/key.pem"]),
+        ("./cert.pem /app/config.old", &["app/config.old", "cert.pem"]),
+        ("'*.pem'", &["app/config/key.pem", "cert.pem"]),
+        ("'app/*/*.yml' 'odd[1].txt'", &["app/config/app.yml", "odd[1].txt"]),
+        // As with tar, the leading `./` is a component.
+        ("app/config/ --strip-components 3", &["app.yml", "key.pem"]),
+        ("'*.pem' --strip-components 1", &["app/config/key.pem", "cert.pem"]),
+    ];
+    for (arguments, files) in cases.into_iter().step_by(by_tier(2, 1)) {
+        site.extract(&format!("archive {arguments} --to target")).assert(0, &NONE);
+        assert_eq!(site.files("target"), files, "{arguments}");
+        site.remove("target");
+    }
+
+    site.extract("archive --to target --strip-components 9").assert(1, &["extract/no-match"]);
+    site.extract("archive --to target --strip-components 3").assert(0, &["extract/left-out"]);
+    assert_eq!(site.files("target"), ["app.yml", "key.pem"]);
+}
+
+#[test]
+fn the_parents_of_a_selected_file_keep_their_modes() {
+    let site = Site::new();
+    let private = |name| Header { name, typeflag: b'5', mode: b"0000710", ..Header::default() };
+    let tar = Tarball::default().header(&private(b"data/")).file("data/key.pem", b"key").header(&private(b"other/"));
+    site.write("archive", tar.end());
+
+    site.extract("archive '*.pem' --to target").assert(0, &NONE);
+    assert_eq!(site.names("target"), ["data"]);
+    assert_eq!(site.path("target/data").metadata().unwrap().mode() & 0o777, 0o710);
+}
+
+#[test]
+fn a_path_that_matches_nothing_is_an_error_with_suggestions() {
+    let site = Site::new();
+    site.write("archive", pack(&[('f', "app/settings.yml", ""), ('f', "other", "")]));
+
+    for typed in ["settings.yml", "app/setings.yml"] {
+        let run = site.extract(&format!("archive other {typed} --to target"));
+        assert!(run.assert(1, &["extract/no-match"]).text.contains("app/settings.yml"), "{}", run.text);
+    }
+    site.extract("archive '*.pem' --to target").assert(1, &["extract/no-match"]);
+
+    assert_eq!(site.names("."), ["archive"]);
+}
+
+#[test]
+fn a_hard_link_gets_the_content_of_a_member_that_is_not_selected() {
+    let site = Site::new();
+    site.write(
+        "archive",
+        pack(&[
+            ('f', "first/file", ""),
+            ('l', "first/link", "file"),
+            ('h', "first/again", "first/file"),
+            ('h', "second/a", "first/file"),
+            ('h', "second/b", "first/again"),
+            ('h', "second/link", "first/link"),
+        ]),
+    );
+
+    let run = site.extract("archive second --to target");
+
+    assert_eq!(run.assert(0, &NONE).report["extracted"], {
+        json!({"files": 1, "directories": 0, "links": 2, "others": 0, "content_bytes": 7})
+    });
+    assert_eq!(site.files("target"), ["second/a", "second/b", "second/link"]);
+    let [a, b] = ["target/second/a", "target/second/b"].map(|path| site.path(path).metadata().unwrap());
+    assert_eq!((a.ino(), a.nlink(), site.read("target/second/a")), (b.ino(), 2, b"written".to_vec()));
+    assert_eq!(site.path("target/second/link").read_link().unwrap().to_str(), Some("file"));
+
+    // A pipe cannot be read again, so the first name must be selected, too.
+    site.extract_piped("archive", "second/a --to piped").assert(1, &["extract/link-not-selected"]);
+    assert_eq!(site.names("."), ["archive", "target"]);
+    site.extract_piped("archive", "second/a first/file --to piped").assert(0, &NONE);
+    assert_eq!(site.files("piped"), ["first/file", "second/a"]);
+}
+
+#[test]
+fn names_and_links_are_converted_from_a_character_set() {
+    let site = Site::new();
+    let member = |name, typeflag, link| Header { name, typeflag, link, ..Header::default() };
+    let archive = Tarball::default()
+        .header(&member(b"gr\xfcn", b'0', b""))
+        .header(&member(b"sch\xf6n", b'1', b"gr\xfcn"))
+        .header(&member(b"link", b'2', b"gr\xfcn"));
+    site.write("archive", archive.end());
+
+    assert_eq!(site.extract("archive --to all --charset latin1").code, Some(0));
+    assert_eq!(site.extract("archive schön --to one --charset latin1").code, Some(0));
+    assert_eq!(site.extract(r"archive 'gr\xfcn' --to raw").code, Some(0));
+
+    assert_eq!(site.files("all"), ["grün", "link", "schön"]);
+    assert_eq!(site.path("all/link").metadata().unwrap().nlink(), 2);
+    assert_eq!(site.files("one"), ["schön"]);
+    site.shell(r"test -f raw/$'gr\xfcn'");
+}

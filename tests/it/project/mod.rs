@@ -1,8 +1,0 @@
-//! The files that ship with the program: documentation, examples and packaging.
-
-mod docs;
-pub mod examples;
-mod instructions;
-mod packaging;
-mod released_data;
-mod installation;
