@@ -112,7 +112,8 @@ fn name_prefix(archive: &str) -> &str {
 /// `base.tar.sha256`, even if that file was compressed or signed, as `base.tar.sha256.asc` is.
 fn part_with_name(name: &str, prefix: &str) -> Option<BackupPart> {
     let name = name.strip_prefix(prefix)?;
-    let stem = without_suffixes(name, |role| role.is_layer() || matches!(role, SuffixRole::Tar(_)));
+    // A file in a format that veritar cannot read, such as `16384.tar.enc`, is no evidence that the part exists.
+    let stem = without_suffixes(name, |role| matches!(role, SuffixRole::Layer(_) | SuffixRole::Tar(_)));
     let has_archive_suffix = stem != name;
     if has_archive_suffix && !has_sidecar_name(stem) { BackupPart::from_file_name(name) } else { None }
 }
@@ -194,6 +195,13 @@ mod tests {
     fn agreement(usage: ManifestUse, code: &'static Code, severity: Severity) -> Option<bool> {
         let finding = Finding::new(code, Location::whole(), "").with_severity(severity);
         manifest_comparison(String::new(), usage, &[finding]).agrees
+    }
+
+    #[test]
+    fn files_in_unreadable_formats_are_not_parts() {
+        for name in ["1.tar.enc", "1.tar.gz.enc", "1.tar.lzo", "1.tar.lzma", "1.tar.bz"] {
+            assert_eq!(part_with_name(name, ""), None, "{name}");
+        }
     }
 
     #[test]
