@@ -3,7 +3,7 @@
 //! A census stores which directories are items, and which of them may shrink. A further name changes that, unless its
 //! role is [`DirectoryRole::Application`].
 
-/// What a directory is for.
+/// The purpose of a directory, as its name suggests it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DirectoryRole {
     /// Caches, temporary files, sessions and queues.

@@ -8,7 +8,7 @@ use crate::formats::LayerFormat;
 /// The length of the longest suffix in the table.
 const MAX_SUFFIX_BYTES: usize = 7;
 
-/// What a suffix says about a file.
+/// The format or purpose of a file, as its suffix suggests it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SuffixRole {
     /// Compression or encryption that veritar can remove.
