@@ -16,7 +16,7 @@ use rustix::fs::{
 use support::digest::sha256;
 use support::launch::tool;
 use support::rows::read;
-use support::{Need, as_nobody, has, has_root, is_root, program, skip, whole};
+use support::{Need, as_nobody, has, has_root, is_root, program, programs, skip, whole};
 use veritar_archive::tar::AnomalyKind;
 use veritar_archive::{FileChange, PackError, PackOptions, PackSummary, SkipReason, SkippedFile, pack};
 use veritar_core::code::Severity;
@@ -250,7 +250,7 @@ fn gnu_tar_and_bsdtar_restore_the_same_tree() {
 
 #[test]
 fn an_unprivileged_user_can_pack() {
-    if has_root() {
+    if has_root() && programs(&["tar", "bsdtar"]) {
         as_nobody(check_restored);
     }
 }

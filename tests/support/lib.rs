@@ -104,8 +104,10 @@ pub fn has_root() -> bool {
     has(Need::Root, is_root())
 }
 
-/// Runs `work` as the user nobody, on a thread of its own. The test must run as root.
+/// Runs `work` as the user nobody, on a thread of its own. The test must run as root, and must have declared the
+/// programs that `work` starts.
 pub fn as_nobody<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    let work = with_programs(work);
     let (gid, uid) = (Gid::from_raw(NOBODY), Uid::from_raw(NOBODY));
     std::thread::scope(|scope| {
         let thread = scope.spawn(|| {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::{LazyLock, Mutex};
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 use crate::launch::{shared_directory, unrestricted, veritar_path, wrapper};
 use crate::{Need, executable, root, shared_files, skip};
@@ -142,6 +142,8 @@ pub fn declare_installation(directory: &Path) {
 
 /// Wraps the work of a new thread, so that it may start the programs that the test has declared so far.
 pub fn with_programs<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+    // The thread may switch to a user who cannot create this directory.
+    essential_directory();
     let declared = DECLARED.with_borrow(Declarations::clone);
     move || {
         DECLARED.set(declared);
@@ -255,7 +257,8 @@ fn python_directory(name: &str, variables: &str, options: &str) -> PathBuf {
 /// Returns the directory with this name, which the first test that needs it fills.
 fn cached_directory(name: &str, fill: impl FnOnce(&Path)) -> PathBuf {
     static FILLING: Mutex<()> = Mutex::new(());
-    let _guard = FILLING.lock().unwrap();
+    // A test that failed in here must not fail all later ones.
+    let _guard = FILLING.lock().unwrap_or_else(PoisonError::into_inner);
 
     let directory = LINKS.join(name);
     if !directory.exists() {
