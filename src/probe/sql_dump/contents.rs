@@ -543,7 +543,7 @@ impl DumpContents {
 /// with a quoted name is just "a table".
 fn describe_table(statement: &[u8]) -> String {
     let mut words = statement.split(|byte| byte.is_ascii_whitespace() || *byte == b'(').filter(|word| !word.is_empty());
-    let name = words.find(|word| ![&b"COPY"[..], b"INSERT", b"INTO"].contains(word));
+    let name = words.find(|word| ![&b"COPY"[..], b"INSERT", b"REPLACE", b"IGNORE", b"INTO"].contains(word));
     // Removing a quoted name leaves only a part, as in `public.`, or the keyword that follows the name.
     let is_complete_name = |name: &[u8]| !name.starts_with(b".") && !name.ends_with(b".") && name != b"VALUES";
     match name {

@@ -120,11 +120,12 @@ mod tests {
     use crate::kind::Probe;
 
     const STARTS: [&str; 3] = ["-- PostgreSQL database dump\n", "-- MySQL dump 10.13\n", "PRAGMA foreign_keys=OFF;\n"];
-    const PREFIXES: [&str; 4] = [
+    const PREFIXES: [&str; 5] = [
         "INSERT INTO t VALUES",
         "INSERT INTO \"a b\" (c, d) VALUES ",
         "INSERT INTO `t` VALUES\n",
         "INSERT INTO \"t VALUES",
+        "INSERT INTO `t VALUES",
     ];
     const USUAL_VALUES: [&str; 8] = ["1", "-2.5", "NULL", "'a'", "'it''s'", "'(,);'", "'\\\\'", "''"];
     const ODD_VALUES: [&str; 16] = [

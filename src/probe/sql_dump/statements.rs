@@ -347,6 +347,7 @@ impl StatementReader {
             _ => return self.add_to_statement(&[byte], offset),
         };
         if let State::Quoted { end } = state {
+            self.values.begin_quote(end);
             self.tokens.begin_quote(end, last == end);
         }
         self.enter(state, offset);
@@ -613,6 +614,11 @@ mod tests {
                 wrong(2, 1),
             ),
             ("INSERT INTO `a` VALUES (1);\nINSERT INTO `b` VALUES (1,2);\n", None),
+            ("INSERT INTO `a``b` VALUES (1);\nINSERT INTO `ab` VALUES (1,2);\n", None),
+            ("INSERT INTO a (b, c) VALUES (1, 2);\nINSERT INTO a (b) VALUES (1);\n", None),
+            ("INSERT INTO a (b, c) VALUES (1, 2);\nINSERT INTO a (b, c) VALUES (1);\n", wrong(1, 2)),
+            ("INSERT INTO a_values (b, c) VALUES (1, 2);\nINSERT INTO a_values (b) VALUES (1);\n", None),
+            ("INSERT INTO a_values (b) VALUES (1);\nINSERT INTO a_values (b, c) VALUES (1);\n", wrong(1, 2)),
             ("INSERT INTO `a` VALUES (1);\nUNLOCK TABLES;\nINSERT INTO `a` VALUES (1,2);\n", None),
             ("INSERT INTO `a\nb` VALUES (1,'x');\n", None),
             ("INSERT INTO `a` VALUES (1,'x\n'),(2,'y');\n", Some(Flaw::LineEnd)),

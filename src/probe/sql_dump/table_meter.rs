@@ -79,7 +79,8 @@ fn split_name(text: &[u8]) -> (Vec<u8>, &[u8]) {
     let mut rest = text;
     while let Some((byte, later)) = rest.split_first() {
         match byte {
-            b'`' | b'"' => is_quoted = !is_quoted,
+            // A quote that never closes would make the values a part of the name.
+            b'`' | b'"' if is_quoted || later.contains(byte) => is_quoted = !is_quoted,
             b' ' | b'(' | b';' if !is_quoted => break,
             _ => name.push(*byte),
         }

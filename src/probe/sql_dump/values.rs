@@ -46,8 +46,8 @@ pub(super) struct StatementValues {
     row_count: u64,
     /// The first bytes after the last row.
     after_row: Vec<u8>,
-    /// The number of values that each row must have. It comes from the previous `INSERT` into the same table, or else
-    /// from the list of columns or the first row.
+    /// The number of values that each row must have. It comes from the list of columns, or else from the previous
+    /// `INSERT` into the same table, or else from the first row.
     expected: Option<u64>,
     /// The first flaw in rows.
     flaw: Option<Flaw>,
@@ -123,6 +123,11 @@ impl StatementValues {
         rest
     }
 
+    /// Takes an opening quote. A doubled quote within a name opens a second text, and so changes the name.
+    pub(super) fn begin_quote(&mut self, quote: u8) {
+        self.add_to_table_hash(quote);
+    }
+
     /// Takes a piece of a text in quotes.
     pub(super) fn add_quoted(&mut self, text: &[u8]) {
         self.messages.add_code(b"'");
@@ -179,7 +184,7 @@ impl StatementValues {
 
     fn begin_bracket(&mut self) {
         let is_first = !std::mem::replace(&mut self.has_bracket, true);
-        if is_first {
+        if is_first && self.recent.ends_with(b"values") {
             let previous = self.previous.filter(|(table, _)| *table == self.table_hash);
             self.expected = previous.map(|(_, values)| values);
         }
@@ -189,6 +194,8 @@ impl StatementValues {
             && (self.after_row.trim_ascii_end() == b"values" || self.after_row.starts_with(b"overriding "));
         if follows_columns {
             self.row_count = 0;
+            self.expected = Some(self.commas.saturating_add(1));
+            self.flaw.take_if(|flaw| matches!(flaw, Flaw::Values { .. }));
         } else if self.rows == RowsState::Reading && self.after_row.trim_ascii_end() != b"," {
             self.end_rows();
         } else if self.rows == RowsState::NotStarted && self.recent.ends_with(b"values") {

@@ -72,6 +72,9 @@ COPY goods (number, name) FROM stdin;
 pg_dump: quoted';
 create rule kept as on delete to one do also (insert into one values ('a;'); insert into one values ('b'));
 create function added(a int) returns int language sql begin atomic select 1; select case when a > 0 then 1 else 2 end; end;
+create procedure filled() language sql begin atomic
+  delete from empty; insert into goods (number, name) values (8, 'a'); insert into goods (number) values (9);
+end;
 create view some as select case when number > 0 then '(' end as "(", E'it''s\n(' as text from goods;
 select lo_from_bytea(0, 'large object') \g /dev/null
 SQL
