@@ -88,6 +88,25 @@ fn backups_that_only_other_programs_read_are_not_skipped() {
 }
 
 #[test]
+fn a_failed_job_is_not_skipped_because_of_a_rare_suffix() {
+    for name in ["b.tar.gz.asc", "b.tar.zstd", "shop.sql.zstd", "shop.sql.gzip"] {
+        for content in ["", "gpg: no default secret key\n"] {
+            let folder = scratch();
+            copy(GOOD, folder.path(), ["good.tar".to_owned()]);
+            fs::write(folder.path().join(name), content).unwrap();
+            let (code, out, _) = run(&["verify", folder.path().to_str().unwrap()]);
+            assert!(code != 0 && out.contains(name), "{name} with {content:?}: {out}");
+        }
+    }
+
+    let folder = scratch();
+    copy(GOOD, folder.path(), ["good.tar".to_owned()]);
+    fs::write(folder.path().join("notes.txt.asc"), "").unwrap();
+    fs::write(folder.path().join("schema.sql.gzip"), veritar_testkit::gzip(b"SELECT 1;\n")).unwrap();
+    assert_eq!(run(&["verify", folder.path().to_str().unwrap()]).0, 0);
+}
+
+#[test]
 fn a_manifest_without_its_archive_is_a_lost_backup() {
     let folder = scratch();
     copy(GOOD, folder.path(), ["good.tar".to_owned(), "tue/good.tar".to_owned()]);

@@ -120,6 +120,7 @@ fn row(suffix: &[u8]) -> Option<Row> {
 
     let row = match suffix {
         b"gz" => Row::new(Role::Layer(Gzip), ALL),
+        b"gzip" => Row::new(Role::Layer(Gzip), &[]),
         b"zst" => Row::new(Role::Layer(Zstd), ALL),
         b"zstd" => Row::new(Role::Layer(Zstd), &[Series]),
         b"xz" => Row::new(Role::Layer(Xz), ALL),
@@ -204,8 +205,8 @@ pub fn without_suffixes(name: &str, is_removed: impl Fn(SuffixRole) -> bool) -> 
 mod tests {
     use super::*;
 
-    const SUFFIXES: &str = "7z age archive asc backup bak bson bz bz2 cpio db dmp dump enc gpg gz ldif lz lz4 lzma lzo \
-        old orig pgdump pgp prev rar rdb sql sqlite sqlite3 tar taz tbz tbz2 tgz tlz tmp txz tzst xz z zip zst zstd";
+    const SUFFIXES: &str = "7z age archive asc backup bak bson bz bz2 cpio db dmp dump enc gpg gz gzip ldif lz lz4 lzma \
+        lzo old orig pgdump pgp prev rar rdb sql sqlite sqlite3 tar taz tbz tbz2 tgz tlz tmp txz tzst xz z zip zst zstd";
 
     fn suffixes_where(is_included: impl Fn(&[u8]) -> bool) -> String {
         SUFFIXES.split(' ').filter(|suffix| is_included(suffix.as_bytes())).collect::<Vec<_>>().join(" ")
@@ -214,7 +215,7 @@ mod tests {
     #[test]
     fn suffixes_have_their_roles() {
         let with_role = |test: fn(SuffixRole) -> bool| suffixes_where(|suffix| suffix_role(suffix).is_some_and(test));
-        assert_eq!(with_role(SuffixRole::is_compression), "bz bz2 gz lz lz4 lzma lzo xz z zst zstd");
+        assert_eq!(with_role(SuffixRole::is_compression), "bz bz2 gz gzip lz lz4 lzma lzo xz z zst zstd");
         assert_eq!(with_role(SuffixRole::is_encryption), "age asc enc gpg pgp");
         assert_eq!(with_role(SuffixRole::is_archive), "7z cpio rar tar taz tbz tbz2 tgz tlz txz tzst zip");
         assert_eq!(with_role(SuffixRole::is_database), "archive bson db dmp dump ldif pgdump rdb sql sqlite sqlite3");
@@ -256,7 +257,7 @@ mod tests {
     #[test]
     fn only_the_text_after_the_last_dot_is_a_suffix() {
         assert_eq!(split_known_suffix(b"a/b.sql.lz"), Some((&b"a/b.sql"[..], SuffixRole::Layer(LayerFormat::Lzip))));
-        for name in ["", "gz", "a.", "a.gz.txt", "a.gz/b", "a.gzip", "a.gz\0", "a.sqlite3x"] {
+        for name in ["", "gz", "a.", "a.gz.txt", "a.gz/b", "a.gzz", "a.gz\0", "a.sqlite3x"] {
             assert_eq!(last_suffix_role(name.as_bytes()), None, "{name}");
         }
         assert_eq!(without_suffixes("a.gz.sql.Z.gpg", SuffixRole::is_layer), "a.gz.sql");
