@@ -138,6 +138,12 @@ fn unusual_formats() -> Vec<(&'static str, Vec<u8>)> {
         ),
         ("odd/v7-member.tar", row(Header { magic: V7, typeflag: 0, ..Header::default() })),
         ("odd/base-256-size.tar", base_256(row(Header::default()))),
+        ("odd/signed-checksum-in-pax.tar", {
+            let records = pax_records(&[("path", &long)]);
+            let size = octal(records.len() as u64);
+            let header = Header { name: b"J\xf6rg", size, typeflag: b'x', signed_checksum: true, ..Header::default() };
+            dtr_with(|tar| tar.header(&header).content(&records).file("short", CONTENT)).end()
+        }),
         ("odd/signed-checksum.tar", row(Header { owner: b"J\xf6rg", signed_checksum: true, ..Header::default() })),
         (
             "odd/blank-size.tar",

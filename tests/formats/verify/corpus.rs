@@ -158,6 +158,14 @@ fn outcome_is_independent_of_chunks_and_threads_4() {
 }
 
 #[test]
+fn an_extension_header_that_arrives_before_its_content_is_reported_once() {
+    let name = "odd/signed-checksum-in-pax.tar";
+    let bytes = std::fs::read(corpus().join(name)).unwrap();
+    let outcome = verify_source(name, pieces(&bytes, &[512]), 1);
+    assert_eq!(outcome.findings.iter().filter(|finding| finding.code == &code::TAR_SIGNED_CHECKSUM).count(), 1);
+}
+
+#[test]
 fn byte_counts_add_up_to_the_file_size() {
     for (name, path) in archives().into_iter().step_by(by_tier(3, 1)) {
         let outcome = verify_file(&path, 1);

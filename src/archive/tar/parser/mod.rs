@@ -275,6 +275,7 @@ impl Parser {
             return self.read_zero_block();
         }
 
+        let earlier_anomalies = self.anomalies.len();
         match header.checksum() {
             Checksum::Unsigned => {}
             Checksum::Signed => self.report(self.offset, AnomalyKind::SignedChecksum),
@@ -291,7 +292,7 @@ impl Parser {
             self.report(self.offset, AnomalyKind::InvalidNumber("checksum", NumberError::TrailingByte(byte)));
         }
         match ExtensionKind::of(header.typeflag()) {
-            Some(kind) => self.read_extension(input, at_end, header, kind),
+            Some(kind) => self.read_extension(input, at_end, header, kind, earlier_anomalies),
             None => self.read_member(input, at_end, header),
         }
     }
@@ -323,12 +324,14 @@ impl Parser {
         Step::End
     }
 
+    /// `earlier_anomalies` is the number of anomalies that were found before this header.
     fn read_extension<'p>(
         &'p mut self,
         input: &'p [u8],
         at_end: bool,
         header: RawHeader<'_>,
         kind: ExtensionKind,
+        earlier_anomalies: usize,
     ) -> Step<'p> {
         if let Err((field, error)) = header.check_numbers() {
             self.report(self.offset, AnomalyKind::InvalidNumber(field, error));
@@ -357,6 +360,10 @@ impl Parser {
         let padded_bytes = payload_bytes.checked_next_multiple_of(BLOCK_BYTES).unwrap_or(usize::MAX);
         let frame_bytes = padded_bytes.saturating_add(BLOCK_BYTES);
         let Some(frame) = input.get(..frame_bytes) else {
+            if !at_end {
+                // The next step reads this header again, and finds its anomalies a second time.
+                self.anomalies.truncate(earlier_anomalies);
+            }
             return self.incomplete(input, at_end, "an extension header", frame_bytes);
         };
         let body = frame.get(BLOCK_BYTES..).unwrap_or_default();
