@@ -162,5 +162,5 @@ pub(crate) fn probe_registry(data: &[u8]) {
 }
 
 pub(crate) fn registry_seeds() -> Seeds {
-    seeds::all_members("corpus/kept/registry-2.8.2.tar")
+    [seeds::all_members("corpus/kept/registry-2.8.2.tar"), seeds::own("probe_registry")].concat()
 }

@@ -69,7 +69,11 @@ impl BlobContent {
         {
             self.has_started = true;
             if *first != b'{' {
-                self.buffer = None;
+                // The white space that has arrived so far belongs to the layer.
+                let white_space = self.buffer.take().and_then(|buffer| buffer.into_bytes().ok());
+                if let (Some(white_space), Some(layer)) = (white_space, &mut self.layer) {
+                    layer.update(&white_space);
+                }
             }
         }
         // The blob is too long for a manifest, and it cannot be a layer because it begins like JSON.

@@ -19,6 +19,7 @@ use veritar_io::MemorySource;
 use veritar_probe::{Evidence, ProbeInput, ProbeResult, ProbeSettings, find_probe};
 use veritar_rule::{RuleSelection, parse_rules};
 use veritar_testkit::products::{images, pack};
+use veritar_testkit::tarball::Tarball;
 use veritar_verify::{Archive, HashAlgorithms, Outcome};
 
 use super::{codes, run_probe};
@@ -575,4 +576,21 @@ fn an_empty_blob_is_intact_only_under_the_digest_of_nothing() {
         support::members::add(&mut members, &path, b"");
         assert_eq!(support::members::verify(&members).verdict, expected, "{digest}");
     }
+}
+
+#[test]
+fn a_layer_may_begin_with_white_space() {
+    let layer = Tarball::default().file(" notes.txt", b"bread").end();
+    let digest = sha256(&layer);
+    let path = format!("docker/registry/v2/blobs/sha256/{}/{digest}/data", &digest[..2]);
+    let (settings, limits) = (ProbeSettings::new(), Limits::default());
+    let size = layer.len() as u64;
+    let input = ProbeInput { path: path.as_bytes(), size, settings: &settings, limits: &limits, restore_time: None };
+
+    let mut probe = (find_probe("registry-blob").unwrap().start)(&input);
+    probe.update(&layer[..1]);
+    probe.update(&layer[1..]);
+
+    let evidence = format!("{:?}", probe.finish().evidence);
+    assert!(evidence.contains("digest: OfMember, fault: None"), "{evidence}");
 }
