@@ -115,7 +115,9 @@ fn check_salvaging(message: Bytes, content: &[u8], limits: &Limits, trust: &Trus
     }
 
     let Salvaged { bytes, proof, .. } = &archive.content;
-    let right_bytes = bytes.iter().zip(content).take_while(|(salvaged, original)| salvaged == original).count();
+    // If the damage has repeated the whole message, the second copy is as authentic as the first.
+    let twice = content.iter().chain(content);
+    let right_bytes = bytes.iter().zip(twice).take_while(|(salvaged, original)| salvaged == original).count();
     let is_start_lost = proof.has_gap(&(0..1));
     if right_bytes < bytes.len() && !is_start_lost {
         let up_to_wrong_byte = 0..right_bytes as u64 + 1;

@@ -17,6 +17,9 @@ use crate::seeds::{self, Seeds};
 /// 2030-01-01.
 const RESTORE_TIME: i64 = 1_893_456_000;
 
+/// Rules compare these facts with those of other members, so they are not escaped.
+const COMPARED_FACTS: [&str; 3] = ["common-name", "organization", "organizational-unit"];
+
 /// Runs both probes. Their results must not depend on the sizes of the pieces, and valid DER must give the same result
 /// in PEM. Comparing any keys and certificates must not panic.
 pub(crate) fn probe_pki(data: &[u8]) {
@@ -28,9 +31,8 @@ pub(crate) fn probe_pki(data: &[u8]) {
             assert_eq!(result.faults(), again.faults(), "{name} in pieces of {size}");
             assert_eq!(result.facts(), again.facts(), "{name} in pieces of {size}");
         }
-        for text in
-            result.facts().iter().map(|(_, value)| value).chain(result.faults().iter().map(|fault| &fault.message))
-        {
+        let shown_facts = result.facts().iter().filter(|(fact, _)| !COMPARED_FACTS.contains(&fact.as_ref()));
+        for text in shown_facts.map(|(_, value)| value).chain(result.faults().iter().map(|fault| &fault.message)) {
             assert!(!text.chars().any(char::is_control), "{text:?}");
         }
         compare(&result);
