@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use support::subprocess::Subprocess;
-use support::{at, by_tier, corpus, scratch};
+use support::{at, corpus, scratch};
 use veritar::ObjectUrl;
 
 use super::{files_below, large_archive};
@@ -114,7 +114,7 @@ fn write_and_list_objects(url: &str) {
 
 fn write_contents(url: &str) {
     std::thread::scope(|scope| {
-        for (number, content) in contents().into_iter().enumerate().step_by(by_tier(3, 1)) {
+        for (number, content) in contents().into_iter().enumerate() {
             scope.spawn(move || {
                 for file in content.files.iter().filter(|file| !file.name.ends_with('/')) {
                     let object = ObjectUrl::parse(&format!("{url}{number}/{}", file.name)).unwrap().unwrap();

@@ -172,8 +172,10 @@ fn s3_gives_the_same_verdicts_as_files() {
 fn backups_get_the_same_verdict_in_a_store() {
     let client = Client::new();
     let Some(server) = servers::seaweed() else { return };
+    // This also declares the programs with which the client writes the same contents.
+    let contents = contents();
     client.run(&server.environment, Task::WriteContents, "s3://backups/");
-    for (number, Content { name, is_damaged, .. }) in contents().into_iter().enumerate() {
+    for (number, Content { name, is_damaged, .. }) in contents.into_iter().enumerate() {
         let (code, out, error) = run(&server, &server.address, &["verify", &format!("s3://backups/{number}/")]);
         assert_eq!(code == 1, is_damaged, "{name}, damaged: {is_damaged}: {out}{error}");
     }
