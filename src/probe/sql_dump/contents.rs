@@ -52,6 +52,8 @@ pub(super) struct DumpContents {
     restriction: Option<Vec<u8>>,
     /// Whether the current lines are those of a routine or trigger of MySQL or SQLite.
     is_in_routine: bool,
+    /// Whether the current statements may be the body of a PostgreSQL routine, `BEGIN ATOMIC … END`.
+    may_be_in_body: bool,
     /// The offset at which another dump begins although the previous one has not ended.
     restarted_at: Option<u64>,
     /// The offset of a `LOCK TABLES` whose `UNLOCK TABLES` has not been seen yet. The two enclose the rows of a table,
@@ -91,6 +93,7 @@ impl DumpContents {
             has_content: false,
             restriction: None,
             is_in_routine: false,
+            may_be_in_body: false,
             restarted_at: None,
             locked_at: None,
             rows_truncated_at: None,
@@ -135,7 +138,10 @@ impl DumpContents {
 
     /// Adds a part of a dump by PostgreSQL or SQLite.
     pub(super) fn add_part(&mut self, part: &DumpPart<'_>, offset: u64) {
-        self.meter.add_part(part, offset);
+        let is_in_body = self.track_routine_body(part);
+        if !is_in_body {
+            self.meter.add_part(part, offset);
+        }
         match part {
             DumpPart::Comment(text) if self.program != SqlProgram::Sqlite => {
                 self.add_postgres_comment(text.trim_ascii(), offset)
@@ -157,7 +163,9 @@ impl DumpContents {
                 self.syntax.add_statement(self.program, start, offset);
                 self.has_statement = true;
                 self.find_message(start, offset);
-                self.add_definition(start);
+                if !is_in_body {
+                    self.add_definition(start);
+                }
                 match start.trim_ascii_end() {
                     b"BEGIN TRANSACTION" if self.program == SqlProgram::Sqlite => {
                         self.expect_marker(EndMarker::Commit, offset)
@@ -183,6 +191,19 @@ impl DumpContents {
             }
             DumpPart::Flawed(statement, flaw) => self.add_flaw(statement, offset, *flaw),
         }
+    }
+
+    /// Returns whether `part` is an `INSERT` in the body of a PostgreSQL routine, which restores no rows.
+    fn track_routine_body(&mut self, part: &DumpPart<'_>) -> bool {
+        match part {
+            DumpPart::Comment(_) => self.may_be_in_body = false,
+            DumpPart::Statement(start) if start.starts_with(b"INSERT ") => return self.may_be_in_body,
+            DumpPart::Statement(start) if start.starts_with(b"CREATE ") || start.starts_with(b"END") => {
+                self.may_be_in_body = start.starts_with(b"CREATE FUNCTION ") || start.starts_with(b"CREATE PROCEDURE ");
+            }
+            _ => {}
+        }
+        false
     }
 
     fn is_commit(&self, statement: &[u8]) -> bool {

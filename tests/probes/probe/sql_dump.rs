@@ -45,6 +45,16 @@ fn assert_only_whole(name: &str, dump: &[u8], end: &str) {
 }
 
 #[test]
+fn an_insert_in_a_procedure_restores_no_rows() {
+    let schema = "--\n-- PostgreSQL database dump\n--\n\nCREATE TABLE public.log (\n    a integer,\n    b integer\n);\n\
+        CREATE PROCEDURE public.p()\n    LANGUAGE sql\n    BEGIN ATOMIC\n DELETE FROM public.log;\n \
+        INSERT INTO public.log (a, b)\n   VALUES (1, 2);\n INSERT INTO public.log (a)\n   VALUES (1);\nEND;\n";
+    let end = "--\n-- PostgreSQL database dump complete\n--\n";
+    assert_eq!(codes(&run([schema, end].concat().as_bytes())), ["dump/no-rows"]);
+    assert_eq!(run([schema, "INSERT INTO public.log VALUES (1, 2);\n", end].concat().as_bytes()).faults(), []);
+}
+
+#[test]
 #[ignore = "nightly: starts a PostgreSQL server and makes many backups"]
 fn dumps_by_postgres() {
     let Some(server) = Server::start() else { return };
