@@ -185,6 +185,8 @@ def types_in(documents):
     def add(value, path):
         types[path][names[type(value)]] += 1
         for name, item in value.items() if isinstance(value, dict) else ():
+            # Some objects have random identifiers as their keys.
+            name = re.sub("^[0-9a-f]{16}$", "*", name)
             parents[f"{path}.{name}"] = path
             add(item, f"{path}.{name}")
         for item in value if isinstance(value, list) else ():
