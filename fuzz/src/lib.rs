@@ -10,6 +10,7 @@ mod documents;
 mod exports;
 mod gzip;
 mod listings;
+mod member_lists;
 mod nested;
 mod openpgp;
 mod openpgp_messages;
@@ -63,6 +64,7 @@ pub const TARGETS: &[Target] = &[
     Target::new("probe_registry", probes::probe_registry, probes::registry_seeds),
     Target::new("probe_catalog", probe_catalog::probe_catalog, probe_catalog::seeds),
     Target::new("listings", listings::listings, listings::seeds),
+    Target::new("member_lists", member_lists::member_lists, member_lists::seeds),
     Target::new("documents", documents::documents, documents::seeds),
     Target::new("texts", texts::texts, texts::seeds),
     Target::new("rule_file", rules::rule_file, rules::seeds),

@@ -20,7 +20,7 @@
 //! |---|---|---|
 //! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
 //! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
-//! | `results` | [`Results`], [`Partition`] | Stores results, so that runs can resume and share an audit. |
+//! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
 //! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set or a series. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
@@ -81,7 +81,7 @@ pub use cluster::BackupSet;
 pub use error::AuditError;
 pub use freshness::Freshness;
 pub use options::{AuditOptions, SeriesOptions, SkippedFile};
-pub use ordinary::{Series, SeriesAudit, include_replaced_archives};
+pub use ordinary::{Series, SeriesAudit, dispensable_records, include_replaced_archives};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::{PartKind, is_named_like_cluster_backup};
 pub use readiness::Readiness;
@@ -95,4 +95,6 @@ pub use render::{
     write_restore_losses, write_restore_step,
 };
 pub use restore::{ClusterRestore, DtrPorts, PlannedRestoreStep, RestoreTarget};
-pub use results::{JOB_FILES, Partition, ReadSettings, Results, Role, Start};
+pub use results::{
+    Catalog, CatalogEntry, GoneBackups, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start,
+};

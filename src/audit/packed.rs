@@ -96,6 +96,7 @@ impl PackedRecords {
             opened_with: summary.opened_with.clone(),
             time_in_path: summary.time_in_path,
             is_deleted: summary.is_deleted,
+            reused_path: summary.reused_path.clone(),
             ..self.unpack(self.listed.get(index).ok_or(io::ErrorKind::NotFound)?)?
         })
     }

@@ -127,6 +127,7 @@ pub fn in_series<'a>(
             receipt: receipt.as_ref(),
             made: None,
             newest_member: newest_member(files.len()),
+            is_replaced: false,
         });
     }
 
@@ -151,7 +152,7 @@ pub fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
     let mut by_directory = BTreeMap::<&str, SeriesDecisions>::new();
     let mut ended = BTreeSet::new();
     for record in records.iter().filter(|record| record.is_deleted) {
-        let read = || read_decisions(&ArchivePath::from_report_source(&record.source));
+        let read = || read_decisions(&ArchivePath::from_report_source(record.path()));
         let decisions = by_directory.entry(record.directory()).or_insert_with(read);
         let name = format!("-{}", record.file_name());
         let is_of = |series: &str| {

@@ -146,8 +146,8 @@ pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, pre
 pub use product::{PlannedStep, Product, rules_for};
 pub use product_image::ProductImage;
 pub use publish::{
-    Expired, Files, History, Pruner, PublishError, Retention, Target, TargetDirectory, held_archives,
-    write_refusal_report,
+    Expired, Files, History, Pruner, PublishError, Readers, Retention, Target, TargetDirectory, held_archives,
+    is_partial_name, write_refusal_report,
 };
 pub use receipt::receipt_of_refusal;
 pub use run::{

@@ -73,7 +73,7 @@ pub use names::{
 };
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
-pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretProvider, before_secret};
+pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, before_secret};
 pub use tables::{TableSize, TableSizes};
 pub use text::{
     Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed, composed_text, counted,

@@ -74,6 +74,44 @@ pub trait SecretProvider: Send {
     fn expected_encryption(&self) -> ExpectedEncryption {
         ExpectedEncryption::Unknown
     }
+
+    /// Receives each secret that has opened a layer of an archive.
+    #[doc(hidden)]
+    fn note_used(&mut self, _used: UsedSecret) {}
+}
+
+/// A secret that has opened a layer.
+#[derive(Debug, Clone)]
+pub struct UsedSecret {
+    /// The kind of the secret.
+    pub kind: SecretKind,
+    /// The secret as the provider has returned it.
+    pub secret: Secret,
+    /// The memory that one guess of the secret has to process, or 0 if its key derivation is not memory-hard.
+    pub memory_bytes: u64,
+}
+
+impl UsedSecret {
+    /// Describes a passphrase.
+    #[must_use]
+    pub fn passphrase(secret: &Secret, memory_bytes: u64) -> Self {
+        Self { kind: SecretKind::Passphrase, secret: secret.clone(), memory_bytes }
+    }
+
+    /// Describes the content of a file with secret keys.
+    #[must_use]
+    pub fn key_file(secret: &Secret) -> Self {
+        Self { kind: SecretKind::KeyFile, secret: secret.clone(), memory_bytes: 0 }
+    }
+}
+
+/// The method of [`SecretProvider`] that returns a secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SecretKind {
+    /// [`SecretProvider::passphrases`].
+    Passphrase,
+    /// [`SecretProvider::secret_keys`].
+    KeyFile,
 }
 
 /// Says which archives should be encrypted, based on the secrets that were given.

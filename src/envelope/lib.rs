@@ -93,7 +93,7 @@ mod zip_member;
 mod zstd;
 mod zstd_encoder;
 
-pub use age::has_age_identity;
+pub use age::{EncryptingWriter, StoreKey, has_age_identity};
 pub use gzip::gzip_header_bytes;
 pub use layer::{Decoder, Layer, OpenedLayer};
 pub use layer_report::{Format, Integrity, LayerReport};

@@ -50,6 +50,6 @@ pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
 pub use series::{
     BackupFile, BackupSeries, DatedBackup, GroupRule, Grouping, Schedule, Strays, date_in, directory_words, final_path,
-    had_series_name, identifying_words, intended_path, name_before_rejection, short_name, split_suffix, strays,
-    words_of,
+    had_series_name, identifying_words, intended_path, name_before_rejection, rotation, short_name, split_suffix,
+    strays, words_of,
 };

@@ -17,6 +17,9 @@ const SHOWN_DIGITS: usize = 12;
 /// The number of digits that are shown on a terminal, where space is scarce.
 const TERMINAL_DIGITS: usize = 8;
 
+/// On a terminal, this many rows in which a member is the same become one.
+const MIN_FOLDED_ROWS: usize = 3;
+
 const NO_DIGEST: &str = "no digest";
 
 /// A member that was found.
@@ -129,11 +132,22 @@ pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: us
     if out.width().is_some() && !found.is_empty() {
         layout.write_headings(out)?;
     }
-    for (version, change, metadata) in changes(found) {
+    let rows: Vec<_> = changes(found).collect();
+    let is_terminal = out.width().is_some();
+    let is_unchanged = |(_, change, metadata): &(_, _, Vec<_>)| *change == MemberChange::Same && metadata.is_empty();
+    let runs = rows.chunk_by(|row, next| is_unchanged(row) && is_unchanged(next) && row.0.removed_in.is_none());
+    let folded =
+        runs.flat_map(|run| run.chunks(if is_terminal && run.len() >= MIN_FOLDED_ROWS { run.len() } else { 1 }));
+    for run in folded {
+        let Some(&(version, change, ref metadata)) = run.last() else { continue };
         if change == MemberChange::First {
             write_path(out, version)?;
         }
-        write_version(out, &layout, version, change)?;
+        if run.len() > 1 {
+            layout.write_folded_row(out, run.len(), &version.archive)?;
+        } else {
+            write_version(out, &layout, version, change)?;
+        }
         for MetadataChange { property, old, new } in metadata {
             writeln!(out, "           {property} {old} -> {new}")?;
         }
@@ -224,6 +238,14 @@ impl<'a> TableLayout<'a> {
     fn write_row(&self, out: &mut dyn Write, change: &str, cells: [&str; 3], archive: &str) -> io::Result<()> {
         let archive = listed_name(archive.strip_prefix(self.directory).unwrap_or(archive).as_bytes());
         writeln!(out, "{}{archive}", self.leading_columns(change, cells))
+    }
+
+    /// Writes the row for `count` archives in which a member is the same.
+    fn write_folded_row(&self, out: &mut dyn Write, count: usize, last_archive: &str) -> io::Result<()> {
+        let width = self.leading_columns("", ["", "", ""]).len();
+        let text = format!("  {:<7}  in {count} archives, up to ", MemberChange::Same.as_str());
+        let archive = listed_name(last_archive.strip_prefix(self.directory).unwrap_or(last_archive).as_bytes());
+        writeln!(out, "{text:<width$}{archive}")
     }
 
     /// Formats the columns before the name of the archive.

@@ -17,6 +17,7 @@ use crate::backup_manifest::BackupManifest;
 use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, hash_source_into};
 use crate::error::Error;
+use crate::member_list::ListTarget;
 use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
 use crate::search::Exclusions;
@@ -49,6 +50,7 @@ pub struct Archive {
     /// The paths in the archive that the user has named for the backup.
     pub(crate) named_paths: Vec<Vec<u8>>,
     pub(crate) survey: SurveyRequest,
+    pub(crate) list_target: Option<Arc<dyn ListTarget>>,
 }
 
 enum Input {
@@ -114,6 +116,7 @@ impl Archive {
             backup_time: None,
             named_paths: Vec::new(),
             survey: SurveyRequest::default(),
+            list_target: None,
         }
     }
 
@@ -203,6 +206,13 @@ impl Archive {
     #[must_use]
     pub fn surveyed(self, survey: SurveyRequest) -> Self {
         Self { survey, ..self }
+    }
+
+    /// Stores the list of the members in `target`, if the archive turns out to be intact.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listed_in(self, target: Option<Arc<dyn ListTarget>>) -> Self {
+        Self { list_target: target, ..self }
     }
 
     /// Reads the directory `name`, which `reader` provides as a tar. Reports describe only the files, and not the tar.

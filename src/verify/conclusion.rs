@@ -137,6 +137,7 @@ impl ReadArchive {
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
         let contents = Contents {
             required_paths,
+            has_encrypted_members: verified.has_encrypted_members,
             overview: verified.survey.and_then(|survey| survey.into_overview()),
             counts: format.map(|_| verified.counts),
             databases,

@@ -14,6 +14,7 @@
 //! | `split` | [`Archive::at`] | Finds the parts that `split` has made of an archive. |
 //! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
 //! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
+//! | `member_list` | [`ListTarget`], [`StoredList`] | Records the members of an archive, and replays them. |
 //! | `directory_diff` | [`compare_directory`] | Finds the files of a directory that its backup lacks. |
 //! | [`document`] | [`document::MemberLine`] | Defines the JSON documents of listings, extractions and repairs. |
 //! | `extract` | [`extract()`] | Extracts an archive, and publishes the files only if it is intact. |
@@ -70,6 +71,7 @@ mod extract;
 mod facts;
 mod grading;
 mod member_content;
+mod member_list;
 mod members;
 mod nested;
 mod objects;
@@ -107,11 +109,11 @@ pub use compare::members::{
     PathFilter, Property, TooManyMembers,
 };
 pub use compare::{
-    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListingError, Record, RecordedDigest, is_jsonl,
-    is_other_listing, read_jsonl,
+    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListedOrigin, ListingError, Record, RecordedDigest,
+    is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
 pub use content::ContentCounts;
-pub use deep_search::{DeepResults, DeepSearch, Hit, MatchingLine, Query, WantedDigest};
+pub use deep_search::{DeepResults, DeepSearch, Hit, MatchingLine, MemberBounds, Query, WantedDigest};
 pub use digest::{
     ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
     HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
@@ -126,6 +128,9 @@ pub use extract::{ArchiveInput, ExtractError, ExtractOptions, Extraction, extrac
 #[cfg(feature = "parity")]
 pub use extract::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
 pub use member_content::{Member, read_members};
+pub use member_list::{
+    LIST_FORMAT, ListTarget, ListedFile, MemberTally, NameFilter, PendingList, StoredList, StoredMember,
+};
 pub use members::{MemberDigest, MemberDigester, member_digests};
 pub use nested::{OuterArchive, OuterArchives, share_protection};
 pub use options::{Progress, ReadOptions, VerifyOptions};
@@ -160,9 +165,9 @@ pub use veritar_archive::WalkSummary;
 pub use veritar_archive::tar::ByteCounts;
 pub use veritar_envelope::{Integrity, LayerReport};
 
-// These types occur in the options. They are re-exported so that `veritar_audit` need not depend on the crates that
-// define them.
-pub use veritar_envelope::TrustPolicy;
+// These types occur in the options and the stored results. They are re-exported so that `veritar_audit` need not
+// depend on the crates that define them.
+pub use veritar_envelope::{EncryptingWriter, StoreKey, TrustPolicy};
 pub use veritar_rule::RuleSelection;
 
 // Only the tests, benchmarks and fuzz targets use these.

@@ -38,6 +38,8 @@ pub struct Contents {
     pub parts: Vec<String>,
     /// The number of patterns that had to match a file.
     pub required_paths: usize,
+    /// Whether any member is encrypted by itself.
+    pub has_encrypted_members: bool,
     /// The overview, if it was requested.
     pub overview: Option<Box<crate::survey::Overview>>,
 }

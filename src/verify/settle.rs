@@ -72,6 +72,11 @@ impl<T> Unsettled<T> {
         Unsettled { value: convert(self.value), outcome: self.outcome }
     }
 
+    /// Returns the findings about the layers and the container, which may still turn out to be forged.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.outcome.all_findings()
+    }
+
     pub(crate) fn value_mut(&mut self) -> &mut T {
         &mut self.value
     }
@@ -106,6 +111,15 @@ impl<T> Settled<T> {
             Some(value) if is_intact => Ok(value),
             _ => Err(Damaged { findings: outcome.all_findings().cloned().collect(), archive: outcome.archive }),
         }
+    }
+
+    /// Converts the value, if there is one.
+    ///
+    /// # Errors
+    /// Returns the error of `convert`.
+    #[doc(hidden)]
+    pub fn try_map<U, E>(self, convert: impl FnOnce(T) -> Result<U, E>) -> Result<Settled<U>, E> {
+        Ok(Settled { value: self.value.map(convert).transpose()?, outcome: self.outcome })
     }
 
     /// Returns the outcome and the value, even for a damaged archive.
@@ -162,18 +176,20 @@ pub(crate) enum RequiredEncryption {
 
 impl RequiredEncryption {
     pub(crate) fn new(expected: ExpectedEncryption, file_name: Option<&str>) -> Self {
-        let role = file_name.and_then(|name| last_suffix_role(name.as_bytes()));
-        let is_named_like_encrypted = role.is_some_and(SuffixRole::is_encryption);
         match expected {
             // No secret was given.
             ExpectedEncryption::Unknown => Self::Optional,
-            _ if is_named_like_encrypted => Self::Mandatory,
+            _ if is_named_like_encrypted(file_name) => Self::Mandatory,
             // Secrets were given for several archives, and may be meant for the other ones.
             ExpectedEncryption::Named => Self::Optional,
             // Secrets were given for this archive alone.
             ExpectedEncryption::Always => Self::Recommended,
         }
     }
+}
+
+pub(crate) fn is_named_like_encrypted(file_name: Option<&str>) -> bool {
+    file_name.and_then(|name| last_suffix_role(name.as_bytes())).is_some_and(SuffixRole::is_encryption)
 }
 
 /// The results of comparing the archive file with recorded digests and signatures.

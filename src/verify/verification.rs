@@ -141,7 +141,7 @@ const DUPLICITY_COMPLETE_FILES: &[u8] = b"snapshot/";
 
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
 pub(crate) fn read_opened(
-    reader: ArchiveReader,
+    mut reader: ArchiveReader,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     manifest: Option<&BackupManifest>,
@@ -151,6 +151,9 @@ pub(crate) fn read_opened(
 ) -> Result<ReadArchive, Error> {
     let mut verifier = new_verifier(&reader, options, secrets);
     verifier.survey = survey;
+    if options.read.hashes.sha256 {
+        verifier.recorder = reader.start_list();
+    }
     verifier.set_named_paths(named_paths);
     if member_digests == MemberDigests::Keep {
         verifier.list_members();
@@ -159,7 +162,12 @@ pub(crate) fn read_opened(
         verifier.add_manifest(manifest);
     }
 
-    let (outcome, verified) = reader.walk(verifier)?.try_map(Verifier::finish)?.settle().into_parts();
+    let with_recorder = |mut verified: Verified| {
+        let recorder = verified.recorder.take();
+        (verified, recorder)
+    };
+    let walked = reader.walk(verifier)?.try_map(Verifier::finish)?;
+    let (outcome, verified) = walked.map(with_recorder).settle_and_publish().into_parts();
     Ok(ReadArchive { read_outcome: outcome, verified, ..ReadArchive::default() })
 }
 

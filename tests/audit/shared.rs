@@ -58,7 +58,8 @@ fn merged_results_equal_those_of_one_run() {
     let (code, out, _) = run(&[&shared[..], &["--partition", "1/1"]].concat());
     assert_eq!((code, verified(&out)), (0, 0));
     let secret = fs::read_to_string(&passphrase).unwrap();
-    let files: Vec<_> = fs::read_dir(results).unwrap().map(|file| file.unwrap().path()).collect();
+    let files: Vec<_> =
+        fs::read_dir(results).unwrap().map(|file| file.unwrap().path()).filter(|path| path.is_file()).collect();
     assert_eq!(files.len(), count);
     assert!(files.iter().all(|file| !fs::read_to_string(file).unwrap().contains(secret.trim())));
 

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 use support::launch::{run, tool, veritar};
+use support::shell::Shell;
 use support::{at, passphrase, scratch};
 use veritar_core::hex;
 use veritar_testkit::tarball::Tarball;
@@ -117,4 +118,71 @@ fn forged_archives_are_not_searched() {
     let (code, out, error) = run(&["find", "--passphrase-file", &passphrase(), "**", path.to_str().unwrap()]);
     assert_eq!((code, &*out), (1, "found in none of 1 archive\ncould not be read: 1\n"));
     assert!(error.contains("openpgp/"), "{error}");
+}
+
+#[test]
+fn members_are_selected_by_time_and_size_like_gnu_find() {
+    let shell = Shell::new(
+        "mkdir site; for size in 0 1023 1024 1025 5000; do for day in 1 2 3; do
+            head -c $size /dev/zero > site/$size-$day; touch -d 2020-01-0${day}T00:00:00Z site/$size-$day
+        done; done; touch -d 2019-01-01 site; tar -cf site.tar site",
+    );
+    for (options, tests) in [
+        ("--min-size 1K", "-type f -size +1023c"),
+        ("--min-size 1 --max-size 1024", "-type f -size +0c -size -1025c"),
+        ("--modified-since 2020-01-02", "-newermt 2020-01-01T23:59:59Z"),
+        ("--modified-before 2020-01-02T00:00:00Z", "! -newermt 2020-01-01T23:59:59Z"),
+        ("'*-3' --modified-before 7d --max-size 0", "-name '*-3' -empty"),
+        ("--content '' --min-size 5000", "-size 5000c"),
+    ] {
+        let found = shell.lines(&format!("TZ=UTC veritar find {options} site.tar --format jsonl"));
+        let paths: Vec<&str> = found.iter().map(|member| member["path"].as_str().unwrap()).collect();
+        let expected = shell.ok(&format!("find site {tests} | LC_ALL=C sort"));
+        assert_eq!(paths, expected.lines().collect::<Vec<_>>(), "{options}");
+    }
+    shell.fails("veritar find site.tar --min-size 2K --max-size 1K", 2, &["--min-size"]);
+}
+
+#[test]
+fn the_listing_of_a_directory_answers_like_the_directory() {
+    let shell = Shell::new(
+        "mkdir b; echo one > kept; echo two > contract; tar -cf b/site-2020-01-01.tar kept contract
+        tar -cf b/site-2020-01-02.tar kept; echo three > kept; tar -cf b/site-2020-01-03.tar kept
+        veritar list b --format jsonl --hash sha256 > all.jsonl",
+    );
+    let expected = shell.ok("veritar find '*' b");
+    assert!(expected.contains("removed") && expected.contains("changed"), "{expected}");
+    assert_eq!(shell.ok("rm -r b; veritar find '*' all.jsonl"), expected);
+    assert_eq!(shell.ok("sort all.jsonl | veritar find '*' -"), expected);
+    shell.fails("veritar diff all.jsonl all.jsonl", 2, &["several archives"]);
+}
+
+#[test]
+fn a_reformatted_listing_is_read_or_refused() {
+    if !support::program("python3") {
+        return;
+    }
+    let shell =
+        Shell::new("mkdir s; seq 9 > s/a; tar -cf s.tar s; veritar list s.tar --format jsonl --hash sha256 > l");
+    for (rewritten, exit) in [
+        ("'\\n'.join(json.dumps(m, sort_keys=True) for m in members)", 0),
+        ("'\\r\\n'.join(' ' + json.dumps(dict(reversed(m.items()))) for m in members)", 0),
+        ("'\\n'.join(json.dumps(m, indent=2) for m in members)", 2),
+        ("'\\n'.join(json.dumps({k: v for k, v in m.items() if k != 'size'}) for m in members)", 2),
+        ("json.dumps(members)", 2),
+        ("json.dumps({'members': members}, indent=1, sort_keys=True)", 2),
+    ] {
+        shell.ok(&format!(
+            "python3 -c \"import json; members = list(map(json.loads, open('l'))); print({rewritten})\" > r"
+        ));
+        assert_eq!(shell.run("veritar diff r s.tar").0, exit, "{rewritten}");
+        assert_eq!(shell.run("veritar find a r").0, exit, "{rewritten}");
+    }
+}
+
+#[test]
+fn a_digest_is_found_after_the_end_of_the_first_archive() {
+    let shell = Shell::new("echo one > a; echo two > b; ln b c; { tar -c a; tar -c b c; } > both.tar");
+    let found = shell.lines("veritar find --digest $(sha256sum b | cut -c -64) both.tar --format jsonl || [ $? = 1 ]");
+    assert_eq!(found.iter().map(|member| member["path"].as_str().unwrap()).collect::<Vec<_>>(), ["b", "c"]);
 }

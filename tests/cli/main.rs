@@ -33,6 +33,7 @@ mod secrets_in_urls;
 mod shelf;
 mod short_reports;
 mod site;
+mod stored;
 mod suffixes;
 mod terminal;
 mod trust;

@@ -77,3 +77,21 @@ fn a_command_in_the_progress_of_a_backup_is_not_wrapped() {
         screen(&shell, 60, &format!("veritar backup command --to to --name app --unencrypted -v --run '{command}'"));
     assert!(screen.lines().next().is_some_and(|line| line.contains(command)), "{screen}");
 }
+
+#[test]
+fn a_search_folds_the_archives_in_which_a_file_is_the_same() {
+    let shell = Shell::new(
+        "mkdir b; for day in 1 2 3 4 5 6 7 8; do
+            echo $((day > 5)) > app.yml; tar -cf b/site-2020-01-0$day.tar app.yml
+        done",
+    );
+    let shown = screen(&shell, 100, "veritar find app.yml b");
+    let rows: Vec<Vec<&str>> = shown.lines().skip(2).take(5).map(|row| row.split_whitespace().collect()).collect();
+    assert_eq!(
+        rows.iter().map(|row| row[0]).collect::<Vec<_>>(),
+        ["first", "same", "changed", "same", "same"],
+        "{shown}"
+    );
+    assert_eq!(rows[1].join(" "), "same in 4 archives, up to b/site-2020-01-05.tar");
+    assert_eq!(shell.ok("veritar find app.yml b").matches("same").count(), 6);
+}

@@ -33,6 +33,8 @@ pub(crate) struct Backup {
     pub(crate) compared_bytes: Option<u64>,
     pub(crate) is_incremental: bool,
     pub(crate) is_deleted: bool,
+    /// Whether it is deleted, and a later backup has had its path.
+    is_replaced: bool,
     /// The number in the receipt, and a name for the backups whose numbers can be compared with it.
     pub(crate) sequence: Option<(String, u64)>,
     /// The identifier of the machine that wrote the backup, if its receipt has one.
@@ -182,6 +184,7 @@ impl Backup {
             bytes,
             is_incremental,
             is_deleted: record.is_some_and(|record| record.is_deleted),
+            is_replaced: file.describe().is_replaced,
             sequence: member.dated.sequence.clone(),
             machine: record.and_then(|record| record.receipt.as_ref()?.facts.get("machine").cloned()),
             predecessor: None,
@@ -244,12 +247,16 @@ fn accepts_exclusions(options: &AuditOptions) -> bool {
 fn link_increments(backups: &mut [Backup]) {
     let mut last_by_machine = BTreeMap::new();
     let mut last_by_name = BTreeMap::new();
-    for (position, backup) in backups.iter_mut().enumerate() {
+    let mut last = None;
+    // A job that overwrites an increment makes differential backups. If it does not, the listings show the gap.
+    let is_link = |(_, backup): &(usize, &mut Backup)| !(backup.is_replaced && backup.is_incremental);
+    for (position, backup) in backups.iter_mut().enumerate().filter(is_link) {
+        let last_of_any = last.replace(position);
         let last_unattributed = last_by_machine.get(&None).copied();
         let last_own = last_by_machine.insert(backup.machine.clone(), position);
         if backup.is_incremental {
             let has_own = backup.machine.is_some() && last_own.is_some();
-            let previous = if has_own { last_own.max(last_unattributed) } else { position.checked_sub(1) };
+            let previous = if has_own { last_own.max(last_unattributed) } else { last_of_any };
             backup.predecessor = backup.confirmed_base().and_then(|name| last_by_name.get(name).copied()).or(previous);
         }
         last_by_name.insert(base_name_str(&backup.path).to_owned(), position);

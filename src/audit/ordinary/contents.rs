@@ -39,15 +39,19 @@ struct ItemHistory {
 
 /// Returns the intact backups whose censuses can be compared, up to the newest that exists.
 pub(crate) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
+    let mut intact = comparable(backups, records);
+    while intact.pop_if(|backup| backup.is_deleted).is_some() {}
+    intact
+}
+
+/// Returns all intact backups whose censuses can be compared.
+pub(super) fn comparable<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
     // An archive that is only named like an incremental one does not say which files it leaves out.
     let shows_all_files = |backup: &Backup| {
         let facts = backup.record.and_then(|index| records.get(index)).map(ArchiveRecord::facts).unwrap_or_default();
         !backup.is_incremental || facts.link == ChainLink::Incremental || facts.listing.is_some()
     };
-    let mut intact: Vec<&Backup> =
-        backups.iter().filter(|backup| backup.condition == Condition::Intact && shows_all_files(backup)).collect();
-    while intact.pop_if(|backup| backup.is_deleted).is_some() {}
-    intact
+    backups.iter().filter(|backup| backup.condition == Condition::Intact && shows_all_files(backup)).collect()
 }
 
 pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {

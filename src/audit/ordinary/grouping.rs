@@ -116,7 +116,7 @@ impl<'a> Group<'a> {
 
 impl Member<'_> {
     fn had_name(&self, name: &str) -> bool {
-        self.file.describe().receipt.is_none() && had_series_name(intended_path(self.file.path()), name)
+        self.file.describe().receipt.is_none() && had_series_name(intended_path(self.file.describe().path), name)
     }
 
     /// Whether one of `names` is what an earlier release called the series of this file.
@@ -141,10 +141,11 @@ pub(super) fn group<'a>(records: &'a [ArchiveRecord], options: &'a AuditOptions)
     // An empty `2026-12-02/db.sql` belongs to `2026-12-01/db.sql`, but `shop.tar.lst` does not belong to `shop.tar`.
     if !others.is_empty() {
         let kind = |file: &File<'_>| {
-            let rule = options.grouping.rules.iter().find(|rule| rule.matches(file.path()));
-            let suffix = split_suffix(base_name_str(intended_path(file.path()))).1;
+            let path = file.describe().path;
+            let rule = options.grouping.rules.iter().find(|rule| rule.matches(path));
+            let suffix = split_suffix(base_name_str(intended_path(path))).1;
             let last_suffix = suffix.rsplit('.').find(|suffix| suffix.starts_with(char::is_alphabetic));
-            (rule.map_or_else(|| words_of(file.path()), |rule| rule.name().to_owned()), last_suffix.map(str::to_owned))
+            (rule.map_or_else(|| words_of(path), |rule| rule.name().to_owned()), last_suffix.map(str::to_owned))
         };
         let kinds: BTreeSet<_> = files.iter().map(kind).collect();
         files.extend(others.extract_if(.., |file| kinds.contains(&kind(file))));
@@ -161,7 +162,7 @@ pub(super) fn group<'a>(records: &'a [ArchiveRecord], options: &'a AuditOptions)
 /// Each group still has its key as its name.
 fn groups_of<'a>(files: &[File<'a>], replaced: &BTreeMap<&str, &'a str>, options: &AuditOptions) -> Vec<Group<'a>> {
     let describe = |file: &File<'a>| BackupFile {
-        path: replaced.get(file.path()).copied().unwrap_or(file.path()),
+        path: replaced.get(file.path()).copied().unwrap_or(file.describe().path),
         ..file.describe()
     };
     let described: Vec<BackupFile<'_>> = files.iter().map(describe).collect();

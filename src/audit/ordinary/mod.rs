@@ -11,12 +11,14 @@ mod chain_gaps;
 mod checks;
 mod cluster_signs;
 mod contents;
+mod dispensable;
 mod grouping;
 mod jobs;
 mod renamed;
 mod trends;
 mod unread;
 
+pub use dispensable::dispensable_records;
 pub use renamed::include_replaced_archives;
 
 use std::collections::{BTreeMap, BTreeSet};

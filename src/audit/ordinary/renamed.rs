@@ -161,7 +161,7 @@ pub(super) fn aliases<'a>(groups: impl Iterator<Item = &'a Group<'a>>) -> BTreeM
         for (index, record) in group.records().filter(|(_, record)| !record.is_deleted) {
             if !has_alias_word(&record.source) {
                 originals.entry(record.bytes).or_default().push((index, record));
-            } else if group.members.len() == 1 {
+            } else if group.members.iter().filter(|member| !member.file.describe().is_replaced).count() == 1 {
                 candidates.push((index, record));
             }
         }

@@ -1,4 +1,4 @@
-//! Computes the two digests that decide whether a stored result is still valid.
+//! Computes the digests that decide whether a stored result is still valid.
 //!
 //! The *version* covers the archive and its sidecar files, and the *settings* cover the options of the run. A result is
 //! reused only while both are unchanged. Sidecar files are those that belong to an archive, such as its checksum file.
@@ -8,7 +8,9 @@ use std::path::PathBuf;
 
 use blake3::Hasher;
 use veritar_io::{ArchivePath, file_version, hash_file_times, hash_file_times_if_exists};
-use veritar_verify::{FolderChecksums, VerifyOptions, records_in_shared_lists, sidecar_paths};
+use veritar_verify::{
+    FolderChecksums, HashAlgorithms, ReadOptions, RuleSelection, VerifyOptions, records_in_shared_lists, sidecar_paths,
+};
 
 use super::encoding;
 
@@ -115,4 +117,25 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
         add_all(name, &versions.iter().map(String::as_bytes).collect::<Vec<_>>());
     }
     hasher.finalize().to_string()
+}
+
+/// Returns a digest of the options that the list of an intact archive and its findings depend on.
+pub(super) fn list_settings(options: &ReadOptions) -> String {
+    // `diff` raises the limit for holes, and the other limit is about the memory of a command.
+    let limits = options.limits.values().filter(|(name, _)| !["hole-bytes", "compared-bytes"].contains(name));
+    let limits: String = limits.map(|(name, value)| format!(" {name}={value}")).collect();
+    let text = format!("{} {}{limits}", env!("CARGO_PKG_VERSION"), options.trust.allow_unauthenticated);
+    blake3::hash(text.as_bytes()).to_string()
+}
+
+/// Like [`settings`], but without the differences between `audit` and `show` that an intact archive does not reveal.
+pub(super) fn overview_settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> String {
+    let mut options = options.clone();
+    (options.read.hashes, options.read.archive_hashes) = (HashAlgorithms::NONE, HashAlgorithms::NONE);
+    if options.selection == RuleSelection::AutoOrLast {
+        options.rules.pop();
+        options.selection = RuleSelection::Auto;
+    }
+    // The secrets that have opened an archive protect its overview, so it does not matter which files they are in.
+    settings(&options, &ReadSettings { passphrase_files: &[], secret_key_files: &[], ..*reading })
 }

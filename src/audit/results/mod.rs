@@ -11,16 +11,22 @@
 //!
 //! Runs on several machines can share an audit. Each verifies its own *partition* of the archives first, and then helps
 //! with the others. A final run merges the results (see [`Role`]).
+//!
+//! An entry belongs to a path, and has the same form in all releases. Two subdirectories hold what earlier releases do
+//! not know: `history.rs` keeps the backups whose paths were used again, and `catalog` keeps the members of archives.
 
+mod catalog;
 mod encoding;
+mod gone;
+mod history;
 mod inputs;
 mod partition;
 mod storage;
+mod traces;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
@@ -28,12 +34,15 @@ use serde::{Deserialize, Serialize};
 use veritar_core::hex;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, map_in_parallel};
-use veritar_verify::{FolderChecksums, FoundArchives, VerifyOptions};
+use veritar_verify::{FolderChecksums, VerifyOptions};
 
 use crate::error::AuditError;
 use crate::record::AuditedArchive as _;
-use storage::{Presence, ResultStorage};
+use history::{History, Identity, Sighting};
+use storage::{FirstError, Presence, ResultStorage};
 
+pub use catalog::{Catalog, CatalogEntry, OverviewSettings};
+pub use gone::GoneBackups;
 pub use inputs::{JOB_FILES, ReadSettings};
 pub use partition::Partition;
 
@@ -69,6 +78,9 @@ pub enum Role {
 /// The stored results of an audit, as one run sees them.
 pub struct Results {
     storage: ResultStorage,
+    /// It is `None` if its directory does not exist and cannot be created.
+    history: Option<History>,
+    catalog: Option<Arc<Catalog>>,
     /// Identifies this run in its entries.
     run: String,
     checksums: Arc<FolderChecksums>,
@@ -76,13 +88,17 @@ pub struct Results {
     settings: String,
     /// The patterns of files that are left out of directories.
     exclude: Vec<String>,
+    /// The path of the verified archive inside each file.
+    inside: Vec<Vec<u8>>,
     /// Whether the passphrase comes from a source such as a command, and so may differ between runs.
     has_changing_secret: bool,
     role: Role,
     /// The archives that this run is verifying.
     started: Mutex<BTreeMap<ArchivePath, ResultEntry>>,
     /// The first error that occurred while reading or writing a result.
-    error: Mutex<Option<io::Error>>,
+    error: FirstError,
+    /// The archives for which this run has a result.
+    seen: Mutex<BTreeMap<ArchivePath, Identity>>,
 }
 
 /// The content of the result file for one archive.
@@ -106,13 +122,16 @@ struct ResultEntry {
     /// The report on the archive, as `verify` writes it. It is absent until the verification has finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     archive: Option<ArchiveRecord>,
+    /// Whether any report is also in the history. That is never so for the entries of earlier releases.
+    #[serde(default)]
+    has_history: bool,
 }
 
 /// The state of the stored entry for an archive.
 enum Stored {
     Nothing,
     /// An entry that no longer applies, with the reason.
-    Outdated(&'static str),
+    Outdated(&'static str, Option<Box<ResultEntry>>),
     Current(Box<ResultEntry>),
 }
 
@@ -144,26 +163,41 @@ impl Results {
         if matches!(role, Role::Share(_)) {
             storage.check_writable()?;
         }
+        let history = match History::within(&storage) {
+            Ok(history) => Some(history),
+            Err(_) if storage.lacks(history::DIRECTORY) => None,
+            Err(error) => {
+                return Err(AuditError::InputOutput(format!("failed to open the history in {place}: {error}")));
+            }
+        };
+        let checksums = Arc::<FolderChecksums>::default();
+        // An audit works without a catalog. If the results cannot be written, the first entry reports that.
+        let catalog = Catalog::within(&storage, &options.read, Arc::clone(&checksums));
         Ok(Self {
             storage,
+            history,
+            catalog: catalog.ok().flatten().filter(|_| reading.inside.is_empty()),
             run: format!("{:016x}", RandomState::new().hash_one(std::process::id())),
-            checksums: Arc::default(),
+            checksums,
             settings: inputs::settings(options, reading),
             exclude: reading.exclude.to_vec(),
+            inside: reading.inside.to_vec(),
             has_changing_secret: reading.has_changing_secret,
             role,
             started: Mutex::default(),
-            error: Mutex::default(),
+            error: FirstError::default(),
+            seen: Mutex::default(),
         })
     }
 
     /// Decides whether this run should verify an archive now and, if so, claims it. `is_idle` says that the run is
     /// verifying no other archive at the moment.
     pub fn start(&self, archive: &ArchivePath, is_idle: bool) -> Start {
-        self.try_start(archive, is_idle).unwrap_or_else(|error| {
-            self.remember_error(error);
-            Start::Now
-        })
+        let start = self.error.check(self.try_start(archive, is_idle)).unwrap_or(Start::Now);
+        if let Start::Known(report) = &start {
+            self.see(archive, report);
+        }
+        start
     }
 
     fn try_start(&self, archive: &ArchivePath, is_idle: bool) -> io::Result<Start> {
@@ -178,6 +212,13 @@ impl Results {
         };
 
         let has_no_entry = matches!(stored, Stored::Nothing);
+        if let Stored::Current(entry) | Stored::Outdated(_, Some(entry)) = &stored
+            && !matches!(&stored, Stored::Current(entry) if self.is_settled(entry))
+            && !self.keep_in_history(archive, entry)
+        {
+            // The entry is the only evidence of an earlier backup, so it must not be replaced.
+            return Ok(Start::Now);
+        }
         let mut attempts = 0;
         if let Stored::Current(entry) = stored {
             if self.is_settled(&entry) {
@@ -207,8 +248,17 @@ impl Results {
             run: self.run.clone(),
             partition: self.partition().map(|partition| partition.index),
             archive: None,
+            has_history: true,
         };
         self.claim(archive, entry, has_no_entry)
+    }
+
+    /// Adds the report in an entry to the history, unless it is already there. Returns false if that fails.
+    fn keep_in_history(&self, archive: &ArchivePath, entry: &ResultEntry) -> bool {
+        let Some(report) = entry.archive.as_ref().filter(|_| !entry.has_history) else { return true };
+        // With other settings, the report may be about another part of the path. That of an inner archive has no time.
+        let is_whole_file = self.inside.is_empty() && report.modified.is_some() && !report.packaging().is_directory();
+        !(is_whole_file || entry.settings == self.settings) || self.add_to_history(archive, report)
     }
 
     /// Writes `entry` to claim an archive. If the archive had no entry, several runs may try this at once, and only the
@@ -230,11 +280,13 @@ impl Results {
 
     /// Stores the report on an archive, unless the archive changed during its verification.
     pub fn store(&self, archive: &ArchivePath, report: &ArchiveRecord) {
+        self.see(archive, report);
         let Some(mut entry) = self.started().remove(archive) else { return };
         // This attempt has finished, so it does not count as a crash.
         entry.attempts -= 1;
         if self.version(archive).is_ok_and(|version| version == entry.version) {
             entry.time = Timestamp::now();
+            entry.has_history = self.add_to_history(archive, report);
             entry.archive = Some(report.clone());
         }
         self.write(archive, &entry);
@@ -253,9 +305,7 @@ impl Results {
         let written = serde_json::to_vec(entry)
             .map_err(Into::into)
             .and_then(|bytes| self.storage.replace(&entry_name(archive), &bytes));
-        if let Err(error) = written {
-            self.remember_error(error);
-        }
+        self.error.check(written);
     }
 
     /// Discards the cached listing, so that results from other runs become visible. Call this before listing the
@@ -297,12 +347,15 @@ impl Results {
             Ok(Stored::Current(entry)) => {
                 let (is_settled, time) = (self.is_settled(&entry), entry.time);
                 match entry.into_report(archive) {
-                    Some(report) if is_settled => return report,
+                    Some(report) if is_settled => {
+                        self.see(archive, &report);
+                        return report;
+                    }
                     Some(_) => format!("its result of {time} is outdated"),
                     None => format!("its verification started at {time}, and has not ended"),
                 }
             }
-            Ok(Stored::Outdated(reason)) => reason.to_owned(),
+            Ok(Stored::Outdated(reason, _)) => reason.to_owned(),
             Ok(Stored::Nothing) => "no run has verified it".to_owned(),
             Err(error) => format!("failed to read it or its result: {error}"),
         };
@@ -349,63 +402,71 @@ impl Results {
     /// Reads the entry for an archive, and checks whether it applies to this `version` and to this run's settings.
     fn stored(&self, archive: &ArchivePath, version: &str) -> io::Result<Stored> {
         let Some(bytes) = self.storage.read(&entry_name(archive))? else { return Ok(Stored::Nothing) };
-        Ok(match serde_json::from_slice::<ResultEntry>(&bytes) {
-            Err(_) => Stored::Outdated("its result is damaged"),
-            Ok(entry) if entry.version != version => Stored::Outdated("it has changed since it was verified"),
-            Ok(entry) if entry.settings != self.settings => Stored::Outdated(
-                "it was verified with other options, rules or secrets, or by another version of veritar",
-            ),
-            Ok(entry) if entry.age() > MAX_AGE => Stored::Outdated("its result is older than a week"),
-            Ok(entry) => Stored::Current(Box::new(entry)),
-        })
+        let Ok(entry) = serde_json::from_slice::<Box<ResultEntry>>(&bytes) else {
+            return Ok(Stored::Outdated("its result is damaged", None));
+        };
+        let reason = if entry.version != version {
+            "it has changed since it was verified"
+        } else if entry.settings != self.settings {
+            "it was verified with other options, rules or secrets, or by another version of veritar"
+        } else if entry.age() > MAX_AGE {
+            "its result is older than a week"
+        } else {
+            return Ok(Stored::Current(entry));
+        };
+        Ok(Stored::Outdated(reason, Some(entry)))
     }
 
-    /// Returns the stored reports on deleted archives. Only archives that were below one of `paths` are included.
-    pub fn deleted_reports(&self, paths: &[ArchivePath], found: &FoundArchives) -> impl Iterator<Item = ArchiveRecord> {
-        let audited: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
-        // The archives in a directory that cannot be read may still exist.
-        let unread = found.errors.iter().map(|(path, _)| path);
-        let excluded: Vec<String> = found.excluded.iter().chain(unread).map(ArchivePath::absolute_name).collect();
-        let is_in = |paths: &[String], archive: &str| paths.iter().any(|path| Path::new(archive).starts_with(path));
-        let existing: BTreeSet<String> = found.paths.iter().map(entry_name).collect();
-        let names = self.storage.names().unwrap_or_default();
+    /// Adds a report to the history, and returns whether that worked.
+    fn add_to_history(&self, archive: &ArchivePath, report: &ArchiveRecord) -> bool {
+        let sighting = Sighting { path: archive.absolute_name(), view: self.view(report), archive: report.clone() };
+        let added = match &self.history {
+            Some(history) => history.add(&file_stem(archive), sighting),
+            None => Err(io::Error::other("the directory for the history could not be created")),
+        };
+        self.error.check(added).is_some()
+    }
 
-        names.into_iter().filter(move |name| !existing.contains(name)).filter_map(move |name| {
-            let bytes = self.storage.read(&name).ok().flatten()?;
-            let entry: ResultEntry = serde_json::from_slice(&bytes).ok()?;
-            let is_in_scope = is_in(&audited, &entry.path) && !is_in(&excluded, &entry.path);
-            if !is_in_scope {
-                return None;
-            }
-            // An earlier run may have named the directory differently, which would put the archive into another series.
-            let as_typed = |(typed, absolute): (&ArchivePath, &String)| {
-                let below = entry.path.strip_prefix(absolute.trim_end_matches('/'))?.strip_prefix('/')?;
-                Some(format!("{}/{below}", typed.name().trim_end_matches('/')))
-            };
-            let respelled = paths.iter().zip(&audited).find_map(as_typed);
-            let record = entry.archive?;
-            // The lists of blobs are long, and only needed for a restore.
-            Some(ArchiveRecord { source: respelled.unwrap_or(record.source), blobs: None, is_deleted: true, ..record })
-        })
+    /// Identifies the part of an archive that this run verifies. Other parts of the same path have other histories.
+    fn view(&self, report: &ArchiveRecord) -> String {
+        let excluded = self.exclude.iter().filter(|_| report.packaging().is_directory()).map(String::as_bytes);
+        let parts: Vec<&[u8]> = self.inside.iter().map(Vec::as_slice).chain(excluded).collect();
+        if parts.is_empty() { String::new() } else { blake3::hash(&parts.join(&0)).to_string() }
+    }
+
+    /// Returns the catalog that verifications add to, unless the options rule it out.
+    pub fn catalog(&self) -> Option<&Arc<Catalog>> {
+        self.catalog.as_ref()
+    }
+
+    /// Notes what is at a path now.
+    fn see(&self, archive: &ArchivePath, report: &ArchiveRecord) {
+        if report.verdict != Overall::Error && report.unverified.is_none() {
+            self.seen().insert(archive.clone(), Identity::of(report));
+        }
+    }
+
+    fn seen(&self) -> MutexGuard<'_, BTreeMap<ArchivePath, Identity>> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn started(&self) -> MutexGuard<'_, BTreeMap<ArchivePath, ResultEntry>> {
         self.started.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn remember_error(&self, error: io::Error) {
-        self.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+    fn has_failed_to_store(&self) -> bool {
+        self.error.is_set()
     }
 
     /// Returns whether the run should stop because results cannot be stored. A run that verifies a partition has no
     /// other output.
     pub fn must_stop(&self) -> bool {
-        self.partition().is_some() && self.error.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.partition().is_some() && self.has_failed_to_store()
     }
 
     /// Takes the first error that occurred while reading or writing a result.
     pub fn take_error(&self) -> Option<io::Error> {
-        self.error.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.error.take()
     }
 }
 
@@ -440,8 +501,12 @@ fn unverified(archive: &ArchivePath, state: Unverified, reason: String) -> Archi
     ArchiveRecord { source: archive.name(), error: Some(reason), unverified: Some(state), ..ArchiveRecord::default() }
 }
 
-/// Returns the name of the result file for an archive: the start of its file name, followed by a digest of its path.
 fn entry_name(archive: &ArchivePath) -> String {
+    file_stem(archive) + ".json"
+}
+
+/// Returns the start of the names of all files about an archive: a part of its file name, and a digest of its path.
+fn file_stem(archive: &ArchivePath) -> String {
     let path = archive.file().and_then(|path| std::path::absolute(path).ok());
     let digest = match path {
         // The raw bytes are hashed, so that paths that are not valid UTF-8 also get distinct names.
@@ -450,5 +515,5 @@ fn entry_name(archive: &ArchivePath) -> String {
     };
     let file_name = archive.file_name().unwrap_or_default().trim_start_matches('.');
     let short: String = file_name.chars().filter(|letter| !letter.is_control()).take(40).collect();
-    format!("{short}-{}.json", hex(digest.as_bytes().get(..16).unwrap_or_default()))
+    format!("{short}-{}", hex(digest.as_bytes().get(..16).unwrap_or_default()))
 }

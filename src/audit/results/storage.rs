@@ -1,17 +1,19 @@
 //! Reads and writes the result files of an audit, in a directory or an object store.
 //!
-//! Each archive has one result file. Requests to an object store are slow, so its list of files is cached.
+//! Requests to an object store are slow, so its list of files is cached.
 
 use std::collections::BTreeSet;
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use veritar_backup::{Files, PublishError, Target};
+use rustix::fs::{Mode, OFlags};
+use veritar_backup::{Files, PublishError, Readers, Target, is_partial_name};
 use veritar_core::escaped_path;
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, ReadAt};
 
 use crate::error::AuditError;
 
@@ -26,9 +28,34 @@ const LIST_REUSE_FACTOR: u32 = 20;
 /// The bit of a directory's mode that lets all users create files in it.
 const WRITABLE_BY_ALL: u32 = 0o002;
 
+/// A partial file is abandoned if it has not changed for this long.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Keeps the first of the errors that do not stop a run.
+#[derive(Default)]
+pub(super) struct FirstError(Mutex<Option<io::Error>>);
+
+impl FirstError {
+    /// Returns the value of `result`, or keeps its error.
+    pub(super) fn check<T>(&self, result: io::Result<T>) -> Option<T> {
+        result.map_err(|error| _ = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error)).ok()
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
+    pub(super) fn take(&self) -> Option<io::Error> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
 /// A set of named files that several machines may read and write at once. Each file is written atomically.
 pub(super) struct ResultStorage {
+    target: Target,
     files: Box<dyn Files>,
+    /// Whether a test has shown that this user can write to the directory.
+    is_writable: AtomicBool,
     /// The cache for the listing of an object store. The inner value is `None` until the store has been listed.
     ///
     /// A directory has no cache, because opening a file is just as fast, and the listing of a network disk may be
@@ -75,6 +102,24 @@ fn unsafe_ancestor(directory: &Path) -> Option<PathBuf> {
     None
 }
 
+/// Creates a subdirectory for the same users as its parent. Otherwise, one command that root runs could lock out the
+/// user of the nightly audit.
+fn create_like_parent(parent: &Path, name: &str) -> io::Result<()> {
+    let (path, metadata) = (parent.join(name), std::fs::metadata(parent)?);
+    match std::fs::create_dir(&path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(()),
+        created => created?,
+    }
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let directory = rustix::fs::open(&path, flags, Mode::empty())?;
+    // Only root can give a directory away, and some file systems have neither owners nor modes.
+    let _ = std::os::unix::fs::fchown(&directory, Some(metadata.uid()), Some(metadata.gid()))
+        .or_else(|_| std::os::unix::fs::fchown(&directory, None, Some(metadata.gid())));
+    let _ = rustix::fs::fstat(rustix::fs::open(parent, flags - OFlags::NOFOLLOW, Mode::empty())?)
+        .and_then(|parent| rustix::fs::fchmod(&directory, Mode::from_raw_mode(parent.st_mode)));
+    Ok(())
+}
+
 impl ResultStorage {
     /// Opens the storage at `place`. A directory is created if it does not exist.
     pub(super) fn open(place: &ArchivePath) -> Result<Self, AuditError> {
@@ -108,22 +153,55 @@ impl ResultStorage {
                 )));
             }
         };
-        Ok(Self { files: target.shared_files()?, listing: target.directory().is_none().then(Mutex::default) })
+        Ok(Self::at(target, Readers::Everyone)?)
+    }
+
+    /// Opens a subdirectory, and creates it if necessary.
+    pub(super) fn subdirectory(&self, name: &str, readers: Readers) -> io::Result<Self> {
+        let target = match &self.target {
+            Target::Directory(parent) => {
+                create_like_parent(parent, name)?;
+                Target::Directory(parent.join(name))
+            }
+            Target::Objects(url) => {
+                Target::Objects(url.folder().with_file_name(name).ok_or(io::ErrorKind::InvalidInput)?)
+            }
+        };
+        Self::at(target, readers).map_err(PublishError::into_source)
+    }
+
+    fn at(target: Target, readers: Readers) -> Result<Self, PublishError> {
+        let listing = target.directory().is_none().then(Mutex::default);
+        Ok(Self { files: target.result_files(readers)?, listing, target, is_writable: AtomicBool::new(false) })
+    }
+
+    /// Whether a directory certainly has nothing with this name.
+    pub(super) fn lacks(&self, name: &str) -> bool {
+        self.target.directory().is_some() && self.files.exists(name).is_ok_and(|exists| !exists)
+    }
+
+    /// Returns the path or URL of a file, for messages.
+    pub(super) fn path_of(&self, name: &str) -> String {
+        self.files.path_of(name).to_string_lossy().into_owned()
     }
 
     /// Fails if the current user cannot write to the directory. For an object store, only the first write reveals that.
-    pub(super) fn check_writable(&self) -> Result<(), AuditError> {
-        let is_object_store = self.listing.is_some();
-        if is_object_store {
-            return Ok(());
+    pub(super) fn try_writing(&self) -> io::Result<()> {
+        if let Some(directory) = self.target.directory().filter(|_| !self.is_writable.load(Ordering::Relaxed)) {
+            tempfile::tempfile_in(directory).map_err(|error| {
+                let message = format!("failed to write to the results directory {}: {error}", escaped_path(directory));
+                io::Error::new(error.kind(), message)
+            })?;
+            self.is_writable.store(true, Ordering::Relaxed);
         }
-        tempfile::tempfile_in(self.files.path()).map(drop).map_err(|error| {
-            let directory = escaped_path(self.files.path());
-            let message = format!("failed to write to the results directory {directory}: {error}");
-            match error.kind() {
-                io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => AuditError::Usage(message),
-                _ => AuditError::InputOutput(message),
-            }
+        Ok(())
+    }
+
+    /// Like [`Self::try_writing`], for a run that cannot work without writing.
+    pub(super) fn check_writable(&self) -> Result<(), AuditError> {
+        self.try_writing().map_err(|error| match error.kind() {
+            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => AuditError::Usage(error.to_string()),
+            _ => AuditError::InputOutput(error.to_string()),
         })
     }
 
@@ -179,6 +257,49 @@ impl ResultStorage {
     /// Writes a file, replacing any earlier version.
     pub(super) fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.files.write(name, bytes).map_err(PublishError::into_source)
+    }
+
+    /// Opens a file of any size, or returns `None` if it does not exist.
+    pub(super) fn open_file(&self, name: &str) -> io::Result<Option<Box<dyn ReadAt>>> {
+        match self.files.read_at(name) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => {
+                Err(io::Error::new(error.kind(), format!("{}: {error}", escaped_path(&self.files.path_of(name)))))
+            }
+            Ok(file) => Ok(Some(file)),
+        }
+    }
+
+    /// Like [`Self::replace`], for a file of any size. The file is missing for a moment, and another run may be faster.
+    pub(super) fn replace_large(
+        &self,
+        name: &str,
+        write: &mut dyn FnMut(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.remove(name)?;
+        match self.files.write_large(name, &mut |out| write(out)) {
+            Err(PublishError::Exists { .. }) => Ok(()),
+            written => written.map_err(PublishError::into_source),
+        }
+    }
+
+    /// Removes a file if it exists.
+    pub(super) fn remove(&self, name: &str) -> io::Result<()> {
+        match self.files.remove(name) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
+    /// Removes the partial files that killed runs have left in a directory.
+    pub(super) fn remove_abandoned_files(&self) {
+        let Some(Ok(entries)) = self.target.directory().map(std::fs::read_dir) else { return };
+        for entry in entries.flatten().filter(|entry| entry.file_name().to_str().is_some_and(is_partial_name)) {
+            let idle_time = entry.metadata().and_then(|file| file.modified()).ok().and_then(|time| time.elapsed().ok());
+            if idle_time.is_some_and(|time| time > MAX_IDLE_TIME) {
+                let _ = std::fs::remove_file(entry.path());
+            }
+        }
     }
 
     /// Returns the sorted names of all files, except hidden ones.

@@ -21,8 +21,10 @@ pub(super) struct Dir {
     pub(super) file: File,
     /// The lock of the directory. It is `None` unless the directory was opened for writing archives.
     pub(super) lock: Option<DirectoryLock>,
-    /// Whether the directory is shared. New files are then readable by all users, and are not synced to the disk.
+    /// Whether new files are readable by all users.
     pub(super) is_shared: bool,
+    /// Whether changes are synced to the disk.
+    pub(super) is_synced: bool,
 }
 
 impl Dir {
@@ -30,7 +32,7 @@ impl Dir {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let opened = rustix::fs::open(path, flags, Mode::empty());
         let file = opened.map_err(io::Error::from).map_err(PublishError::io("open directory", path.to_owned()))?;
-        Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false })
+        Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false, is_synced: true })
     }
 
     /// Opens the directory for a run that writes archives.

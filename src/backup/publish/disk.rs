@@ -101,7 +101,7 @@ impl Files for Dir {
     /// A failed fsync is never retried. The kernel may have dropped the unwritten pages, so a second call would succeed
     /// although the data is lost.
     fn sync(&self) -> Result<(), PublishError> {
-        if self.is_shared {
+        if !self.is_synced {
             return Ok(());
         }
         self.file.sync_all().map_err(PublishError::io("fsync directory", self.path.clone()))

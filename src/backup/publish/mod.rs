@@ -54,6 +54,7 @@ pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
 pub(crate) use mount::decode_mount_path;
 pub(crate) use partial::Leftover;
+pub use partial::is_partial_name;
 pub(crate) use path_record::{PathRecord, RecordedPath};
 pub use receipts::History;
 pub(crate) use receipts::survey;
@@ -141,14 +142,25 @@ impl Target {
         })
     }
 
-    /// Opens the target for storing audit results. Other users may read the new files but not change them. The files
-    /// are not synced, because a result that a crash destroys can be computed again.
-    pub fn shared_files(&self) -> Result<Box<dyn Files>, PublishError> {
+    /// Opens the target for storing results. The files are not synced, because a result that a crash destroys can be
+    /// computed again.
+    pub fn result_files(&self, readers: Readers) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
-            Self::Directory(path) => Box::new(Dir { is_shared: true, ..Dir::open(path)? }),
+            Self::Directory(path) => {
+                Box::new(Dir { is_shared: readers == Readers::Everyone, is_synced: false, ..Dir::open(path)? })
+            }
             Self::Objects(url) => Box::new(ObjectDirectory::new(url)),
         })
     }
+}
+
+/// Who may read new files on a disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Readers {
+    /// Only the user who writes them.
+    Owner,
+    /// All users, unless the umask forbids it.
+    Everyone,
 }
 
 impl From<&Path> for Target {

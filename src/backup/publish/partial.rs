@@ -42,6 +42,11 @@ pub(super) fn partial_name(name: &str) -> String {
     names::partial(name, &HOST)
 }
 
+/// Whether `name` is that of a partial file.
+pub fn is_partial_name(name: &str) -> bool {
+    names::host_of_partial(name).is_some()
+}
+
 /// Creates a hidden file that will be renamed to `name`.
 pub(super) fn create_partial(dir: &Dir, name: &str) -> Result<(String, File), PublishError> {
     let partial = partial_name(name);
@@ -109,7 +114,7 @@ impl<'a> PartialFile<'a> {
         let partial_file = Self { dir, name, partial };
         let path = || dir.path_of(&partial_file.partial);
         write(&mut file).map_err(PublishError::io("write", path()))?;
-        if !dir.is_shared {
+        if dir.is_synced {
             file.sync_all().map_err(PublishError::io("fsync", path()))?;
         }
         Ok(partial_file)

@@ -118,6 +118,10 @@ pub(crate) struct Audit {
     ///
     /// Give a directory, or a URL such as `s3://BUCKET/DIRECTORY`. veritar stores the result for each archive there. If
     /// an archive has passed, later audits reuse its result for a week. They read the archive sooner if it changes.
+    ///
+    /// The results also remember deleted and overwritten backups, and let `find`, `show`, `list` and `diff` answer
+    /// without reading the archives. The environment variable VERITAR_RESULTS can also name the directory.
+    #[arg(env = "VERITAR_RESULTS", hide_env = true)]
     #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, value_parser = path_parser())]
     pub(crate) results: Option<ArchivePath>,
     /// Verify the Nth of M shares of archives, such as 2/8
@@ -132,7 +136,6 @@ pub(crate) struct Audit {
         long,
         value_name = "N/M",
         value_parser = parse_partition,
-        requires = "results",
         conflicts_with_all = ["report", "sign_key"],
         help_heading = "Audits on several machines",
         hide_short_help = true
@@ -147,13 +150,7 @@ pub(crate) struct Audit {
     ///
     /// veritar reads no archives. It uses the results that the runs with --partition have stored. If any archive has no
     /// result yet, the exit code is 4.
-    #[arg(
-        long,
-        requires = "results",
-        conflicts_with = "partition",
-        help_heading = "Audits on several machines",
-        hide_short_help = true
-    )]
+    #[arg(long, conflicts_with = "partition", help_heading = "Audits on several machines", hide_short_help = true)]
     pub(crate) merge: bool,
     /// Wait this long for missing results, such as 12h
     ///

@@ -14,8 +14,10 @@ pub(crate) mod inputs;
 pub(crate) mod keep;
 pub(crate) mod options;
 pub(crate) mod orchestrator;
+pub(crate) mod results;
 pub(crate) mod secrets;
 pub(crate) mod selection;
+pub(crate) mod time_range;
 pub(crate) mod typing_errors;
 pub(crate) mod values;
 

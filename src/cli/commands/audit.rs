@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditTextOptions, PackedRecord, PackedRecords, ReadSettings, Readiness, Rehearsals, Results, Role, Series,
-    SkippedFile, add_receipts, add_times, audit_document, audit_with, ended_and_deleted, ended_and_rejected, summarize,
-    without_rejected, write_audit, write_audit_with, write_audited_archives,
+    Audit, AuditTextOptions, PackedRecord, PackedRecords, Readiness, Rehearsals, Results, Role, Series, SkippedFile,
+    add_receipts, add_times, audit_document, audit_with, dispensable_records, ended_and_deleted, ended_and_rejected,
+    summarize, without_rejected, write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::escaped;
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
@@ -20,6 +20,7 @@ use veritar_verify::{FoundArchives, VerifyOptions};
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
+use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::restore_options;
 use crate::cli::args::{VerdictFormat, options};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
@@ -41,6 +42,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         None if args.merge => Role::Merge,
         None => Role::Alone,
     };
+    if role != Role::Alone && args.results.is_none() {
+        return Err(CliError::Usage("--partition and --merge need --results, which all runs must share".to_owned()));
+    }
     let open = |destination: &ArchivePath| open_results(destination, role, &verifying, args).map(Arc::new);
     let results = args.results.as_ref().map(open).transpose()?;
     if let (Role::Share(partition), Some(results)) = (role, &results) {
@@ -89,13 +93,23 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         records.push(to_summary(record));
     }
     add_receipts(&mut records, &found.paths);
+    let mut gone =
+        results.as_ref().map(|results| results.gone_backups(&args.paths, &found, &auditing)).unwrap_or_default();
+    // The position in `gone` of each record that the results may forget, by its index.
+    let mut forgettable = BTreeMap::new();
     if let Some(results) = &results {
-        for deleted in results.deleted_reports(&args.paths, &found) {
-            let packed_record = packed.pack(deleted);
-            records.push(to_summary(ArchiveRecord {
-                is_deleted: true,
-                ..packed.push(packed_record).map_err(unpack_error)?
-            }));
+        for (position, backup) in gone.backups.iter().enumerate() {
+            let record = match results.record_of(backup) {
+                Ok(record) => record,
+                Err(error) => {
+                    gone.unread.push(format!("the stored result of a deleted archive: {error}"));
+                    continue;
+                }
+            };
+            let (reused_path, packed_record) = (record.reused_path.clone(), packed.pack(record));
+            let record = packed.push(packed_record).map_err(unpack_error)?;
+            forgettable.extend(backup.can_be_forgotten().then_some((records.len(), position)));
+            records.push(to_summary(ArchiveRecord { is_deleted: true, reused_path, ..record }));
         }
     }
     // By default, the restore steps name one file for each kind of secret. If there are several, the steps must name
@@ -109,8 +123,16 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     auditing.series.ended = ended_and_deleted(&records);
     auditing.series.ended.extend(ended_and_rejected(&auditing.series.skipped));
     let mut audit = audit_with(&records, &auditing, &|index| packed.census(index));
+    if let Some(results) = &results {
+        let candidates = forgettable.keys().copied().collect();
+        let dispensable = dispensable_records(&records, &candidates, &auditing, &|index| packed.census(index));
+        let positions: Vec<usize> = dispensable.iter().filter_map(|index| forgettable.get(index).copied()).collect();
+        results.tidy(&gone, &positions, &args.paths, &found);
+        audit_run::warn_if_not_stored(results);
+    }
     packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
+    audit.add_unread(gone.unread.iter().cloned());
     // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
     for name in &audit.series.unknown_names {
@@ -120,7 +142,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 
     let text = AuditTextOptions { has_steps: !args.no_steps, is_verbose: args.verbose, has_audit_hints: true };
     let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
-    let errors = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
+    let mut errors: Vec<_> = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
+    let unread_history = |unread| CliError::InputOutput(format!("failed to read {unread}; it may show a loss"));
+    errors.extend(gone.unread.first().map(unread_history));
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
         if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
@@ -173,17 +197,8 @@ fn open_results(
     verifying: &VerifyOptions,
     args: &AuditArgs,
 ) -> Result<Results, CliError> {
-    let keys = &args.reading.keys;
-    let settings = ReadSettings {
-        inside: &options::inside(&args.reading),
-        exclude: &args.search.exclude,
-        passphrase_files: &keys.passphrase_file,
-        unlock_key_files: &keys.unlock_key_file,
-        secret_key_files: &keys.secret_key,
-        has_changing_secret: keys.passphrase_command.is_some()
-            || keys.passphrase_credential.is_some()
-            || keys.passphrase_fd.is_some(),
-    };
+    let inside = options::inside(&args.reading);
+    let settings = read_settings(&args.reading.keys, &inside, &args.search.exclude);
     Ok(Results::open(destination, role, verifying, &settings)?)
 }
 
@@ -221,7 +236,6 @@ fn verify(
                 *slot = Some(packed.pack(report));
             }
         });
-        run.warn_if_not_stored();
     }
 
     // A result for the archive itself replaces an earlier report about it.

@@ -271,7 +271,7 @@ fn verify_all(args: &RehearseArgs, batch: &mut Batch) -> Vec<Verified> {
         batch.options = if is_named_like_cluster_backup(&path.name()) { &as_typed } else { &for_any_files }.clone();
         let progress = Arc::new(Progress::of_bytes(path.bytes()));
         let _bar = Bar::start(args.reading.effort.shows_progress(), &path.name(), &BatchProgress::of(&progress));
-        verified.push(batch.verify_one(&path, as_typed.read.threads, &progress));
+        verified.push(batch.verify_one(&path, None, as_typed.read.threads, &progress));
     }
     verified
 }

@@ -53,7 +53,8 @@ pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
     }
     let verifying = accepting_unknown_products(&options::verify_options(&args.checks, &args.reading, None)?);
     let batch = batch_of(vec![path.clone()], verifying, Secrets::gather(&args.reading.keys, false)?);
-    let verified = batch.verify_one(path, batch.options.read.threads, &Arc::new(Progress::of_bytes(path.bytes())));
+    let verified =
+        batch.verify_one(path, None, batch.options.read.threads, &Arc::new(Progress::of_bytes(path.bytes())));
     let outcomes = verified.outcomes.map_err(|error| CliError::InputOutput(error.to_string()))?;
     let outcome = outcomes.last().ok_or_else(|| CliError::InputOutput(format!("{path} was not read")))?;
 

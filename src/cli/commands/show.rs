@@ -5,19 +5,21 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_audit::in_series;
+use veritar_audit::{OverviewSettings, in_series};
 use veritar_history::Grouping;
-use veritar_history::document::Overall;
 use veritar_io::ArchivePath;
 use veritar_report::{ShownArchive, write_overview, write_overview_document, write_shelf};
-use veritar_verify::VerifyOptions;
+use veritar_verify::{Error, Progress, Verdict, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::results::{ResultsArgs, read_settings};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options};
+use crate::cli::read::batch::{Batch, for_each_archive};
 use crate::cli::read::inspect::worse;
 use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
 use crate::cli::read::search;
+use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -43,34 +45,42 @@ pub(crate) struct ShowArgs {
     #[command(flatten)]
     search: SearchArgs,
     #[command(flatten)]
+    stored: ResultsArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
 pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    // Digests are only computed where a checksum file or a rule needs them.
+    // Digests are only computed where a checksum file, a rule or the stored results need them.
     let mut read = options::read_options(&args.reading, "none", "none")?;
     read.blobs = true;
+    let stored = Arc::new(Stored::open(&args.stored, &args.reading, &read)?);
+    read.hashes.sha256 = stored.is_open();
     let options = accepting_unknown_products(&VerifyOptions { read, ..VerifyOptions::default() });
     let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     let mut exit = search::report_gaps(&found, &args.reading.effort);
 
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
-    let mut batch = batch_of(found.paths.clone(), options, if is_single { secrets.for_one_archive() } else { secrets });
+    let mut batch = batch_of(Vec::new(), options, if is_single { secrets.for_one_archive() } else { secrets });
     batch.exclusions = Arc::clone(found.exclusions());
     batch.inside = options::inside(&args.reading);
     batch.survey.wants_overview = true;
+    let settings = read_settings(&args.reading.keys, &batch.inside, &[]);
+    let settings = stored.is_open().then(|| OverviewSettings::new(&batch.options, &settings)).flatten();
+    let threads = batch.options.read.threads;
+    let describer = Describer { batch, stored: Arc::clone(&stored), settings };
+    let describe =
+        move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| describer.describe(path, threads, progress);
     let mut shown = Vec::new();
-    batch.verify(&args.reading.effort, None, |path, verified| {
-        match verified.outcomes.map_err(CliError::from) {
-            Ok(outcomes) => {
-                // With `--inside`, a problem of an outer archive comes first.
-                let deciding =
-                    outcomes.iter().find(|outcome| Overall::from(outcome.verdict) != Overall::Pass).or(outcomes.last());
-                exit = deciding.map_or(exit, |outcome| worse(exit, Overall::from(outcome.verdict).into()));
-                shown.extend(deciding.map(|outcome| (path.clone(), ShownArchive::of(outcome))));
+    for_each_archive(found.paths.clone(), threads, &args.reading.effort, None, describe, |path, described| {
+        match described.map_err(CliError::from) {
+            Ok(Some(archive)) => {
+                exit = worse(exit, archive.verdict().into());
+                shown.push((path.clone(), archive));
             }
+            Ok(None) => {}
             Err(error) => {
                 error.print();
                 exit = worse(exit, error.exit());
@@ -78,6 +88,7 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
         }
         ControlFlow::Continue(())
     });
+    stored.forget_deleted(&args.archives, &found);
 
     let shown = by_series(shown, &args.search.groups.grouping());
     let written = if args.format == ReportFormat::Text {
@@ -91,7 +102,47 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
         let mut out = output::json(args.format.json_layout());
         write_overview_document(&mut out, &shown).and_then(|()| out.flush())
     };
-    written.map(|()| exit).map_err(|error| CliError::output(&error))
+    written.map_err(|error| CliError::output(&error))?;
+    stored.report(found.paths.len());
+    Ok(exit)
+}
+
+/// Describes archives from the stored results, or by verifying them.
+struct Describer {
+    batch: Batch,
+    stored: Arc<Stored>,
+    settings: Option<OverviewSettings>,
+}
+
+impl Describer {
+    fn describe(
+        &self,
+        path: &ArchivePath,
+        threads: usize,
+        progress: &Arc<Progress>,
+    ) -> Result<Option<ShownArchive>, Error> {
+        let entry = self.stored.entry(path);
+        let overview = entry.as_ref().zip(self.settings.as_ref());
+        if let Some((entry, settings)) = overview
+            && let Some((shown, time)) = entry.overview(settings, &mut &self.batch.secrets)?
+        {
+            self.stored.count_answer(time);
+            return Ok(Some(shown));
+        }
+
+        let outcomes = self.batch.verify_one(path, entry.as_ref(), threads, progress).outcomes?;
+        // With `--inside`, a problem of an outer archive comes first.
+        let Some(deciding) = outcomes.iter().find(|outcome| outcome.verdict != Verdict::Pass).or(outcomes.last())
+        else {
+            return Ok(None);
+        };
+        match (deciding.verdict, &entry, overview) {
+            (Verdict::Pass, _, Some((entry, settings))) => entry.store_overview(settings, deciding),
+            (Verdict::Fail, Some(entry), _) => entry.forget_failed(),
+            _ => {}
+        }
+        Ok(Some(ShownArchive::of(deciding)))
+    }
 }
 
 fn by_series(shown: Vec<(ArchivePath, ShownArchive)>, grouping: &Grouping) -> Vec<ShownArchive> {

@@ -141,7 +141,8 @@ fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baselin
         Previous::Receipt(baseline) => return Some(*baseline),
         Previous::Report(archive, census) => (archive, census),
         Previous::Archive => {
-            let verified = batch.verify_one(&ArchivePath::from(path), batch.options.read.threads, &Arc::default());
+            let verified =
+                batch.verify_one(&ArchivePath::from(path), None, batch.options.read.threads, &Arc::default());
             let Verification { outcome, facts, .. } = verified.outcomes.ok()?.pop()?;
             (outcome.source, facts.census)
         }

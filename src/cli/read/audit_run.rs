@@ -7,16 +7,17 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_audit::{Partition, Results, Start};
+use veritar_audit::{AuditedArchive as _, OverviewSettings, Partition, Results, Start};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, Summary, archive_record};
-use veritar_verify::{Exclusions, FoundArchives, Progress, VerifyOptions};
+use veritar_verify::{Exclusions, FoundArchives, Progress, SurveyRequest, VerifyOptions};
 
 use super::batch::{Batch, for_each_archive};
 use super::search;
 use crate::cli::args::audit::Audit;
 use crate::cli::args::given_records::GivenRecords;
+use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::{ReadArgs, RunArgs, options};
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -34,6 +35,8 @@ const SIGNAL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) struct AuditRun {
     batch: Batch,
     results: Option<Arc<Results>>,
+    /// Present if the overview of each intact archive is stored for `veritar show`.
+    overview: Option<OverviewSettings>,
 }
 
 /// The result of trying to verify one archive.
@@ -69,9 +72,12 @@ impl AuditRun {
         let records = GivenRecords::default();
         let inside = options::inside(typed);
         let checksums = results.map(|results| results.checksums()).unwrap_or_default();
-        let batch =
-            Batch { archives, records, checksums, exclusions, inside, options, survey: Default::default(), secrets };
-        Ok(Arc::new(Self { batch, results: results.cloned() }))
+        let has_catalog = results.is_some_and(|results| results.catalog().is_some()) && options.read.hashes.sha256;
+        let settings = read_settings(&typed.keys, &inside, &[]);
+        let overview = has_catalog.then(|| OverviewSettings::new(&options, &settings)).flatten();
+        let survey = SurveyRequest { wants_overview: overview.is_some(), ..SurveyRequest::default() };
+        let batch = Batch { archives, records, checksums, exclusions, inside, options, survey, secrets };
+        Ok(Arc::new(Self { batch, results: results.cloned(), overview }))
     }
 
     /// Verifies `archives`, and calls `receive` with the index and result of each. A signal stops the work early.
@@ -144,24 +150,35 @@ impl AuditRun {
             Start::Now => {}
         }
 
-        let verified = self.batch.verify_one(archive, threads, progress);
+        let entry = self.results.as_ref().and_then(|results| results.catalog()?.entry(archive));
+        let verified = self.batch.verify_one(archive, entry.as_ref(), threads, progress);
         let report = match verified.outcomes.map(|mut outcomes| outcomes.pop()) {
             Ok(Some(outcome)) => ArchiveReport::Outcome(Box::new(outcome)),
             Ok(None) => ArchiveReport::Unreadable { source: archive.name(), message: "nothing was read".to_owned() },
             Err(error) => ArchiveReport::Unreadable { source: archive.name(), message: error.to_string() },
         };
-        let report = archive_record(&report, Some(verified.time));
+        let record = archive_record(&report, Some(verified.time));
         if let Some(results) = &self.results {
-            results.store(archive, &report);
+            results.store(archive, &record);
         }
-        AuditAttempt::Verified(report)
+        if let (Some(entry), ArchiveReport::Outcome(verification)) = (&entry, &report) {
+            let is_intact = record.verdict == Overall::Pass || record.lacks_only_rules();
+            match &self.overview {
+                Some(settings) if is_intact => entry.store_overview(settings, verification),
+                _ if record.verdict == Overall::Fail => entry.forget_failed(),
+                _ => {}
+            }
+        }
+        AuditAttempt::Verified(record)
     }
+}
 
-    /// Warns if a result could not be stored.
-    pub(crate) fn warn_if_not_stored(&self) {
-        if let Some(error) = self.results.as_ref().and_then(|results| results.take_error()) {
-            output::print_warning(&format!("failed to store a result: {error}; the next run reads the archive again"));
-        }
+/// Warns if a result or a list of members could not be stored.
+pub(crate) fn warn_if_not_stored(results: &Results) {
+    if let Some(error) = results.take_error() {
+        output::print_warning(&format!("failed to store a result: {error}; the next run reads the archive again"));
+    } else if let Some(error) = results.catalog().and_then(|catalog| catalog.take_error()) {
+        output::print_warning(&format!("failed to store the members of an archive: {error}; a search has to read it"));
     }
 }
 
@@ -246,6 +263,7 @@ pub(crate) fn run_partition(
         }
     }
 
+    warn_if_not_stored(results);
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let errors: Vec<CliError> = found.errors.iter().map(|(path, error)| unreadable(path, error)).collect();

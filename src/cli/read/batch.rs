@@ -10,6 +10,7 @@ use std::sync::{Arc, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use veritar_audit::CatalogEntry;
 use veritar_io::ArchivePath;
 use veritar_verify::{
     Archive, Error, Exclusions, FolderChecksums, Progress, SurveyRequest, Verification, VerifyOptions, verify_inside,
@@ -68,25 +69,37 @@ impl Batch {
     ) {
         let (archives, threads) = (std::mem::take(&mut self.archives), self.options.read.threads);
         let verify = move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| {
-            self.verify_one(path, threads, progress)
+            self.verify_one(path, None, threads, progress)
         };
         for_each_archive(archives, threads, run_args, signals, verify, receive);
     }
 
-    /// Verifies one archive.
-    pub(crate) fn verify_one(&self, path: &ArchivePath, threads: usize, progress: &Arc<Progress>) -> Verified {
+    /// Verifies one archive. With an `entry`, its members are stored in the catalog.
+    pub(crate) fn verify_one(
+        &self,
+        path: &ArchivePath,
+        entry: Option<&CatalogEntry>,
+        threads: usize,
+        progress: &Arc<Progress>,
+    ) -> Verified {
         let started = Instant::now();
         let mut options = self.options.clone();
         options.read.progress = Arc::clone(progress);
         options.read.threads = threads;
-        let outcomes = self.read(path, &options);
+        let outcomes = self.read(path, entry, &options);
         Verified { outcomes, time: started.elapsed() }
     }
 
-    fn read(&self, path: &ArchivePath, options: &VerifyOptions) -> Result<Vec<Verification>, Error> {
+    fn read(
+        &self,
+        path: &ArchivePath,
+        entry: Option<&CatalogEntry>,
+        options: &VerifyOptions,
+    ) -> Result<Vec<Verification>, Error> {
         let archive = Archive::of(path)
             .sharing(&self.checksums)
             .surveyed(self.survey.clone())
+            .listed_in(entry.map(CatalogEntry::target))
             .excluding(&self.exclusions)
             .compared_with(self.records.for_archive(path));
         verify_inside(archive, &self.inside, options, &mut &self.secrets)

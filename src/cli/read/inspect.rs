@@ -81,7 +81,7 @@ pub(crate) fn read<S: Sink, T>(
     let mut innermost = innermost.map(|archive| -> Result<_, CliError> {
         let reader = ArchiveReader::open(archive, options, secrets)?;
         let sink = new_sink(&reader);
-        Ok(reader.walk(sink)?.try_map(finish)?.settle())
+        reader.read(sink, finish)
     });
     // If the output has been closed, there is no point in reading the rest of the outer archives.
     if let Some(Err(CliError::ClosedPipe)) = innermost {
@@ -92,6 +92,13 @@ pub(crate) fn read<S: Sink, T>(
         share_protection(&mut outer, &mut innermost.outcome);
     }
     Ok(Unreported { outer, innermost })
+}
+
+impl<T> From<Settled<T>> for Unreported<T> {
+    /// Wraps the result of replaying a stored list.
+    fn from(archive: Settled<T>) -> Self {
+        Self { outer: Vec::new(), innermost: Some(Ok(archive)) }
+    }
 }
 
 impl<T> Unreported<T> {

@@ -6,7 +6,10 @@ use std::ops::ControlFlow;
 use veritar_core::{Entry, TextReader, decode_text, escaped};
 use veritar_io::ArchivePath;
 use veritar_report::is_json_listing;
-use veritar_verify::{Archive, Digests, Error, ListingError, ReadOptions, is_jsonl, is_other_listing, read_jsonl};
+use veritar_verify::{
+    Archive, Digests, Error, ListedOrigin, ListingError, ReadOptions, is_jsonl, is_other_listing,
+    is_reformatted_listing, read_jsonl, read_jsonl_of_several,
+};
 
 use super::inspect;
 use crate::cli::terminal::exit::CliError;
@@ -14,6 +17,9 @@ use crate::cli::terminal::output;
 
 /// The number of bytes at the start of a file from which its kind is detected.
 const START_BYTES: u64 = 512;
+
+/// For JSON, this many bytes are needed, because the keys of a member can have any order.
+const JSON_START_BYTES: u64 = 64 << 10;
 
 /// The kind of a file, according to its first bytes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,6 +46,9 @@ impl<'a> MemberSource<'a> {
         let mut file = path.reader().map_err(unreadable)?;
         let mut start = Vec::new();
         file.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
+        if matches!(decode_text(&start).trim_ascii_start().first(), Some(b'{' | b'[')) {
+            file.by_ref().take(JSON_START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
+        }
 
         let text = decode_text(&start);
         let kind = if text.contains(&0) {
@@ -50,6 +59,11 @@ impl<'a> MemberSource<'a> {
             )));
         } else if is_jsonl(&text) {
             SourceKind::Listing
+        } else if is_reformatted_listing(&text) {
+            return Err(CliError::Usage(format!(
+                "{path} is a listing whose members are not on one line each; convert it with `jq --compact-output`, so \
+                 that each line is one member"
+            )));
         } else if text.trim_ascii_start().starts_with(b"{") {
             SourceKind::Json
         } else {
@@ -109,10 +123,21 @@ pub(crate) struct SavedListing {
 impl SavedListing {
     /// Passes each member with its digests to `receive`, until that returns `Break`.
     pub(crate) fn read(self, receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>) -> Result<(), CliError> {
-        let Self { name, lines } = self;
-        read_jsonl(lines, receive).map_err(|error| match error {
-            ListingError::Input(error) => Error::Input { archive: name, error }.into(),
-            ListingError::Line { .. } => CliError::Usage(format!("{}: {error}", escaped(name.as_bytes()))),
-        })
+        read_jsonl(self.lines, receive).map_err(|error| listing_error(self.name, error))
+    }
+
+    /// Like [`Self::read`], but also accepts the listing of several archives.
+    pub(crate) fn read_several(
+        self,
+        receive: impl FnMut(ListedOrigin<'_>, &Entry<'_>, Digests) -> ControlFlow<()>,
+    ) -> Result<(), CliError> {
+        read_jsonl_of_several(self.lines, receive).map_err(|error| listing_error(self.name, error))
+    }
+}
+
+fn listing_error(name: String, error: ListingError) -> CliError {
+    match error {
+        ListingError::Input(error) => Error::Input { archive: name, error }.into(),
+        ListingError::Line { .. } => CliError::Usage(format!("{}: {error}", escaped(name.as_bytes()))),
     }
 }

@@ -9,3 +9,4 @@ pub(crate) mod inspect;
 pub(crate) mod member_source;
 pub(crate) mod search;
 pub(crate) mod restorable;
+pub(crate) mod stored;

@@ -6,13 +6,13 @@ use std::io::{self, BufReader, Chain, Cursor, Read as _};
 use age::secrecy::SecretString;
 use age::stream::StreamReader;
 use age::{DecryptError, Decryptor, Identity};
-use veritar_core::{Limits, Secret, SecretProvider, code};
+use veritar_core::{Limits, Secret, SecretProvider, UsedSecret, code};
 
 use super::header::{Header, Problem};
 use super::input::SharedInput;
 
 /// scrypt needs this much memory for each unit of its cost, with the parameters of age.
-const SCRYPT_BLOCK_BYTES: u64 = 1024;
+pub(super) const SCRYPT_BLOCK_BYTES: u64 = 1024;
 
 /// Yields the decrypted payload.
 pub(super) type PayloadReader = StreamReader<Chain<Cursor<Vec<u8>>, BufReader<SharedInput>>>;
@@ -48,22 +48,30 @@ pub(super) fn unlock(
             return Ok(Err(Problem::new(&code::LIMIT_REACHED, 0, message)));
         }
         drop(std::hint::black_box(trial));
-        return try_passphrases(header, input, secrets, work_factor, || limits.budget().add_work(memory));
+        return try_passphrases(header, input, secrets, (work_factor, memory), limits);
     }
     if header.supported_types.is_empty() {
         let message = format!("the file has no recipient of a supported type{}", other_recipients(header));
         return Ok(Err(Problem::new(&code::AGE_UNSUPPORTED, 0, message)));
     }
-    Ok(try_identities(header, input, &secrets.secret_keys()?))
+    let files = secrets.secret_keys()?;
+    let unlocked = try_identities(header, input, &files);
+    let opens = |file: &&Secret| attempt(header, input, &identities_in(file).collect::<Vec<_>>()).is_some();
+    if unlocked.is_ok()
+        && let Some(file) = files.iter().find(|file| files.len() == 1 || opens(file))
+    {
+        secrets.note_used(UsedSecret::key_file(file));
+    }
+    Ok(unlocked)
 }
 
-/// Calls `charge` for each key that is derived, because every member of an archive can ask for one.
+/// Charges the `memory` of each key that is derived to the budget, because every member of an archive can ask for one.
 fn try_passphrases(
     header: &Header,
     input: &SharedInput,
     secrets: &mut dyn SecretProvider,
-    work_factor: u8,
-    charge: impl Fn(),
+    (work_factor, memory): (u8, u64),
+    limits: &Limits,
 ) -> io::Result<Unlocked> {
     let mut known = secrets.passphrases()?.into_iter();
     let mut count = 0_usize;
@@ -81,11 +89,12 @@ fn try_passphrases(
             continue;
         };
 
-        charge();
+        limits.budget().add_work(memory);
         let mut identity = age::scrypt::Identity::new(SecretString::from(text));
         // The caller has applied the limit. The crate's own limit would depend on the speed of the machine.
         identity.set_max_work_factor(work_factor);
         if let Some(unlocked) = attempt(header, input, &[Box::new(identity)]) {
+            secrets.note_used(UsedSecret::passphrase(&passphrase, memory));
             return Ok(unlocked);
         }
     }

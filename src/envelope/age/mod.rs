@@ -10,6 +10,7 @@
 //! input        lends the input to the crate `age`
 //! key_search   tries the identities and passphrases
 //! payload      decrypts the chunks
+//! store_key    encrypts what is stored about encrypted archives
 //! ```
 //!
 //! The crate `age` does all cryptography. veritar decodes the armor and checks the header first, because the crate
@@ -24,8 +25,10 @@ mod input;
 mod key_search;
 mod payload;
 mod report;
+mod store_key;
 
 pub use key_search::has_age_identity;
+pub use store_key::{EncryptingWriter, StoreKey};
 
 use std::io;
 

@@ -10,7 +10,7 @@ use sequoia_openpgp::cert::CertParser;
 use sequoia_openpgp::crypto::Password;
 use sequoia_openpgp::crypto::mpi::PublicKey;
 use sequoia_openpgp::parse::Parse as _;
-use veritar_core::{Limits, Secret, SecretProvider};
+use veritar_core::{Limits, Secret, SecretProvider, UsedSecret};
 
 use super::scheme::{CandidateKey, EncryptionScheme, KeyMatch};
 use super::session_keys::{SecretKey, SessionKeyPackets};
@@ -68,7 +68,8 @@ pub(super) fn find_session_key(
         }
     }
 
-    if let Some(found) = search.found {
+    if let Some((found, used)) = search.found {
+        used.into_iter().for_each(|secret| passphrases.provider.note_used(secret));
         return Ok(SearchResult::Found(found));
     }
     let passphrase_count = passphrases.requested.map_or(0, |passphrases| passphrases.len());
@@ -106,7 +107,8 @@ struct KeySearch<'a> {
     head: &'a [u8],
     limits: &'a Limits,
     attempts: u64,
-    found: Option<CandidateKey>,
+    /// The key, and the secrets that have led to it.
+    found: Option<(CandidateKey, Vec<UsedSecret>)>,
     rejected: Vec<CandidateKey>,
     /// Describes the limit that was reached.
     limit_message: Option<String>,
@@ -147,7 +149,7 @@ impl KeySearch<'_> {
                     return;
                 }
                 if let Some(candidate) = skesk.decrypt(passphrase)
-                    && self.test(candidate)
+                    && self.test(candidate, vec![UsedSecret::passphrase(passphrase, bytes)])
                 {
                     return;
                 }
@@ -164,16 +166,18 @@ impl KeySearch<'_> {
         if packets.pkesks.is_empty() {
             return Ok(stats);
         }
-        let keys = parse_secret_keys(&passphrases.provider.secret_keys()?, &mut stats);
+        let files = passphrases.provider.secret_keys()?;
+        let keys = parse_secret_keys(&files, &mut stats);
         for pkesk in &packets.pkesks {
-            for key in keys.iter().filter(|key| pkesk.is_for(key)) {
+            for (key, file) in keys.iter().filter(|(key, _)| pkesk.is_for(key)) {
                 stats.has_recipient = true;
                 stats.unsupported = stats.unsupported.or_else(|| unsupported_algorithm(key));
+                let mut used = vec![UsedSecret::key_file(file)];
                 let unlocked = if key.has_unencrypted_secret() {
                     Some(key.clone())
                 } else {
                     stats.has_locked = true;
-                    self.unlock(key, passphrases.get()?)
+                    self.unlock(key, passphrases.get()?, &mut used)
                 };
                 let Some(mut pair) = unlocked.and_then(|key| key.into_keypair().ok()) else { continue };
                 stats.has_unlocked = true;
@@ -181,7 +185,7 @@ impl KeySearch<'_> {
                     return Ok(stats);
                 }
                 if let Some(candidate) = pkesk.decrypt(&mut pair)
-                    && self.test(candidate)
+                    && self.test(candidate, used)
                 {
                     return Ok(stats);
                 }
@@ -190,12 +194,14 @@ impl KeySearch<'_> {
         Ok(stats)
     }
 
-    fn unlock(&mut self, key: &SecretKey, passphrases: &[Secret]) -> Option<SecretKey> {
+    /// Decrypts a secret key, and adds its passphrase to `used`.
+    fn unlock(&mut self, key: &SecretKey, passphrases: &[Secret], used: &mut Vec<UsedSecret>) -> Option<SecretKey> {
         for passphrase in passphrases {
             if !self.count_attempt() {
                 return None;
             }
             if let Ok(unlocked) = key.clone().decrypt_secret(&Password::from(passphrase.reveal())) {
+                used.push(UsedSecret::passphrase(passphrase, 0));
                 return Some(unlocked);
             }
         }
@@ -214,13 +220,13 @@ impl KeySearch<'_> {
     }
 
     /// Tests a candidate. Returns true if it is certainly right.
-    fn test(&mut self, candidate: CandidateKey) -> bool {
+    fn test(&mut self, candidate: CandidateKey, used: Vec<UsedSecret>) -> bool {
         match self.scheme.test_key(&candidate, self.head) {
             KeyMatch::No => self.rejected.push(candidate),
             // One wrong key in 65,536 matches by chance, so the search continues for a better one.
-            KeyMatch::Likely => _ = self.found.get_or_insert(candidate),
+            KeyMatch::Likely => _ = self.found.get_or_insert((candidate, used)),
             KeyMatch::Certain => {
-                self.found = Some(candidate);
+                self.found = Some((candidate, used));
                 return true;
             }
         }
@@ -279,14 +285,14 @@ pub fn has_secret_key(file: &Secret) -> bool {
 }
 
 /// Parses key files, each of which may hold several certificates.
-fn parse_secret_keys(files: &[Secret], stats: &mut SecretKeyStats) -> Vec<SecretKey> {
+fn parse_secret_keys<'a>(files: &'a [Secret], stats: &mut SecretKeyStats) -> Vec<(SecretKey, &'a Secret)> {
     let mut keys = Vec::new();
     stats.files = files.len();
     for file in files {
         let before = keys.len();
         let certs = CertParser::from_bytes(file.reveal()).into_iter().flatten().flatten();
         for cert in certs {
-            keys.extend(cert.keys().secret().map(|key| key.key().clone()));
+            keys.extend(cert.keys().secret().map(|key| (key.key().clone(), file)));
         }
         stats.unreadable_files = stats.unreadable_files.saturating_add(usize::from(keys.len() == before));
     }

@@ -117,6 +117,9 @@ pub struct ArchiveRecord {
     /// Whether the archive no longer exists. Such an archive is only listed to show the history of the backups.
     #[serde(skip)]
     pub is_deleted: bool,
+    /// The path of a deleted archive whose name was used again. `source` then also says which version it was.
+    #[serde(skip)]
+    pub reused_path: Option<String>,
 }
 
 impl ArchiveRecord {

@@ -39,11 +39,16 @@ impl ArchiveRecord {
 
     /// Returns the last component of the name of the archive.
     pub fn file_name(&self) -> &str {
-        base_name_str(&self.source)
+        base_name_str(self.path())
     }
 
     /// Returns the directory part of the name of the archive, which may be empty.
     pub fn directory(&self) -> &str {
-        parent_path_str(&self.source)
+        parent_path_str(self.path())
+    }
+
+    /// Returns the path at which the archive is or was.
+    pub fn path(&self) -> &str {
+        self.reused_path.as_deref().unwrap_or(&self.source)
     }
 }

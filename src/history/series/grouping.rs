@@ -64,7 +64,7 @@ impl Grouping {
             let candidates = candidates(named.collect(), now);
             let (name, sources) = match family {
                 Family::Declared(name) => (Some(name), vec![candidates]),
-                Family::Words(_) => (None, sources::divide(candidates)),
+                Family::Words(_) => (None, divide_by_source(candidates, files)),
             };
             for source in sources {
                 // A backup without a receipt joins those that are named like it, unless they disagree.
@@ -105,6 +105,32 @@ impl Grouping {
         let (backups, has_times_of_copy) = oldest_first(&mut members, &self.zone, now);
         BackupSeries { key, is_declared: false, backups, has_times_of_copy }
     }
+}
+
+/// Divides files with the same words into their sources. A file that was replaced belongs to the source of the one that
+/// has its path now. It is no evidence of its own, because a name that recurs would look like that of a source.
+fn divide_by_source<'a>(candidates: Vec<Candidate<'a>>, files: &[BackupFile<'_>]) -> Vec<Vec<Candidate<'a>>> {
+    let file = |candidate: &Candidate<'_>| files.get(candidate.index).copied().unwrap_or_default();
+    let (replaced, current): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|other| file(other).is_replaced);
+    let mut sources = sources::divide(current);
+    if replaced.is_empty() {
+        return sources;
+    }
+
+    let mut source_by_path = BTreeMap::new();
+    for (position, source) in sources.iter().enumerate() {
+        source_by_path.extend(source.iter().map(|candidate| (file(candidate).path, position)));
+    }
+    for candidate in replaced {
+        let position = *source_by_path.entry(file(&candidate).path).or_insert(sources.len());
+        match sources.get_mut(position) {
+            Some(source) => source.push(candidate),
+            None => sources.push(vec![candidate]),
+        }
+    }
+    // The last file gives a series its name.
+    sources.iter_mut().for_each(|source| source.sort_by_key(|other| (!file(other).is_replaced, other.moment)));
+    sources
 }
 
 struct NamedFile<'a> {

@@ -24,6 +24,8 @@ pub struct BackupFile<'a> {
     pub made: Option<Timestamp>,
     /// The time of the newest member, if the archive was read to its end.
     pub newest_member: Option<Timestamp>,
+    /// Whether another file has taken its path. Its name then does not show its place in a rotation.
+    pub is_replaced: bool,
 }
 
 impl BackupFile<'_> {
@@ -35,7 +37,8 @@ impl BackupFile<'_> {
 impl<'a> From<&'a ArchiveRecord> for BackupFile<'a> {
     fn from(record: &'a ArchiveRecord) -> Self {
         Self {
-            path: &record.source,
+            path: record.path(),
+            is_replaced: record.reused_path.is_some(),
             modified: record.modified,
             receipt: record.receipt.as_ref(),
             made: record.made,

@@ -23,7 +23,7 @@ mod time;
 pub use grouping::{BackupSeries, words_of};
 pub use input::{BackupFile, GroupRule, Grouping, final_path, intended_path, name_before_rejection};
 pub use naming::{had_series_name, short_name, split_suffix};
-pub use ordering::DatedBackup;
+pub use ordering::{DatedBackup, rotation};
 pub use released_names::{directory_words, identifying_words};
 pub use schedule::Schedule;
 pub use strays::{Strays, strays};

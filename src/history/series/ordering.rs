@@ -43,8 +43,14 @@ pub(super) fn oldest_first(
     let is_undated = stamps.is_empty() && files().all(|file| file.stated().is_none());
     let file_times: Rhythm = files().filter_map(modified).collect();
     let member_times: Rhythm = files().filter_map(|file| Some(file.newest_member?.as_second())).collect();
-    let was_copied = is_undated && members.len() > 1 && file_times.len() > 0 && file_times.span() < TOGETHER;
-    let is_rotated = is_undated && members.len() > 1 && files().filter(|file| rotation(file).is_none()).count() == 1;
+    let current = || files().filter(|file| !file.is_replaced);
+    let current_times: Rhythm = current().filter_map(modified).collect();
+    let are_several_undated = is_undated && current().count() > 1;
+    let was_copied = are_several_undated && current_times.len() > 0 && current_times.span() < TOGETHER;
+    let is_rotated = are_several_undated && current().filter(|file| rotation(file.path).is_none()).count() == 1;
+    // Most programs give the previous backup the number 1, and some the number 0.
+    let counts_from_zero = current().any(|file| rotation(file.path) == Some(0));
+    let runs_ago = |number: u16| u64::from(number) + u64::from(counts_from_zero);
     let do_members_show_runs =
         member_times.is_regular() && member_times.len() == files().filter_map(|file| file.newest_member).count();
     let mut by_file_time: Vec<_> =
@@ -66,8 +72,8 @@ pub(super) fn oldest_first(
                 Some((format!("{}/{}", parent_path_str(file.path), receipt.numbered_in()), receipt.sequence))
             }
             // `shop.tar` follows `shop.tar.1`. Without a `shop.tar`, the numbers could also count upwards.
-            None if is_rotated => {
-                Some((String::new(), u64::MAX - rotation(file).map_or(0, |number| u64::from(number) + 1)))
+            None if is_rotated && !file.is_replaced => {
+                Some((String::new(), u64::MAX - rotation(file.path).map_or(0, runs_ago)))
             }
             None => None,
         };
@@ -81,8 +87,8 @@ pub(super) fn oldest_first(
 }
 
 /// Returns the number that rotation has appended to the name, as in `shop.tar.2`.
-fn rotation(file: &BackupFile<'_>) -> Option<u16> {
-    base_name_str(file.path).rsplit_once('.')?.1.parse().ok()
+pub fn rotation(path: &str) -> Option<u16> {
+    base_name_str(path).rsplit_once('.')?.1.parse().ok()
 }
 
 fn by_sequence_and_time(backups: &[DatedBackup], now: Timestamp) -> Vec<DatedBackup> {

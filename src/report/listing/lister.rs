@@ -11,7 +11,9 @@ use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
 use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, OtherTimes, to_usize};
 use veritar_io::{Chunk, zeros};
 use veritar_rule::{ExtractionCheck, FindingGroup};
-use veritar_verify::{Digests, HashedContent, HashingPanicked, LegacyMemberHasher, MemberHasher, SalvageAssessment};
+use veritar_verify::{
+    Digests, HashedContent, HashingPanicked, LegacyMemberHasher, MemberHasher, SalvageAssessment, StoredMember,
+};
 
 use super::file_offsets::FileLocator;
 use super::selection::ListingSelection;
@@ -148,6 +150,21 @@ impl Lister {
     /// Writes the header of the format, such as the first row of a CSV file.
     pub fn write_header(&mut self) {
         self.error = self.format.begin(&mut self.out).err();
+    }
+
+    /// Writes the line of a member from a stored list. The lister must have no hasher.
+    pub fn add_stored(&mut self, member: &StoredMember<'_>, shows_digests: bool) -> ControlFlow<()> {
+        if member.times != OtherTimes::default() {
+            self.other_times(member.times);
+        }
+        if self.entry(&member.entry) == MemberAction::Stop {
+            return ControlFlow::Break(());
+        }
+        member.findings().for_each(|finding| self.finding(&finding));
+        if let Some(line) = self.held_line.take() {
+            self.write(line, member.digests.filter(|_| shows_digests));
+        }
+        ControlFlow::Continue(())
     }
 
     /// Writes the line of the next member, followed by its findings.

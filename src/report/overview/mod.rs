@@ -2,15 +2,16 @@
 
 mod text;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use jiff::Timestamp;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use veritar_core::code::Severity;
 use veritar_core::{escaped_message, escaped_short};
 use veritar_history::document::{Overall, Tool};
-use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource};
+use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource, suggests_data_loss};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{SizedPath, Verification};
 
@@ -21,14 +22,17 @@ use crate::workflow_commands::listed_name;
 pub use text::{write_overview, write_shelf};
 
 /// The description of one archive. All names in it are escaped.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct ShownArchive {
     source: String,
     series: String,
     verdict: Overall,
+    /// When the archive was verified. Only present if the description comes from an earlier run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    verified: Option<Timestamp>,
     problem: Option<Problem>,
     bytes: u64,
-    layers: Vec<&'static str>,
+    layers: Vec<Cow<'static, str>>,
     incremental: bool,
     products: Vec<Product>,
     made: Option<Made>,
@@ -40,40 +44,40 @@ pub struct ShownArchive {
     largest_files: Vec<Share>,
     databases: Vec<Database>,
     cluster: BTreeMap<String, Vec<String>>,
-    cluster_not_read: Option<&'static str>,
+    cluster_not_read: Option<Cow<'static, str>>,
     /// It is `None` if no member could be read.
     private_keys: Option<PrivateKeys>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Problem {
-    code: &'static str,
+    code: Cow<'static, str>,
     message: String,
     fix: String,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Product {
     title: String,
     version: Option<String>,
     facts: BTreeMap<String, String>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Made {
     time: Timestamp,
     only_day: bool,
-    according_to: &'static str,
+    according_to: Cow<'static, str>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Share {
     path: String,
     bytes: u64,
     files: u64,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Database {
     name: String,
     bytes: u64,
@@ -81,14 +85,14 @@ struct Database {
     tables: Vec<Table>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Table {
     name: String,
     rows: Option<u64>,
     bytes: u64,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct PrivateKeys {
     members: u64,
     encrypted: bool,
@@ -108,11 +112,11 @@ impl ShownArchive {
         let doubt = verified
             .findings
             .iter()
-            .find(|finding| finding.severity == Severity::Warning && veritar_history::suggests_data_loss(finding.code));
+            .find(|finding| finding.severity == Severity::Warning && suggests_data_loss(finding.code));
         let problem = deciding_finding(verified).or(doubt).map(|finding| {
             let member = finding.location.entry.as_ref().map(|path| escaped_short(path) + ": ").unwrap_or_default();
             Problem {
-                code: finding.code.id,
+                code: finding.code.id.into(),
                 message: member + &escaped_message(&finding.message),
                 fix: escaped_message(finding.fix()),
             }
@@ -124,15 +128,16 @@ impl ShownArchive {
             source: listed_name(verified.source.as_bytes()),
             series: String::new(),
             verdict: verified.verdict.into(),
+            verified: None,
             problem,
             bytes: verified.bytes,
-            layers: verified.layers.iter().map(|layer| layer.format).collect(),
+            layers: verified.layers.iter().map(|layer| layer.format.into()).collect(),
             incremental: verified.facts.link == ChainLink::Incremental,
             products: products(verified),
             made: verified.backup_time().and_then(time).map(|time| Made {
                 time,
                 only_day: false,
-                according_to: if verified.made().is_some() { "its content" } else { "its receipt" },
+                according_to: Cow::Borrowed(if verified.made().is_some() { "its content" } else { "its receipt" }),
             }),
             files: verified.inventory.files,
             content_bytes: if overview.bytes > 0 { overview.bytes } else { verified.inventory.content_bytes },
@@ -147,13 +152,40 @@ impl ShownArchive {
                 .map(|objects| (objects.kind, objects.names))
                 .chain(tagged_repositories(verified))
                 .collect(),
-            cluster_not_read: overview.unread_cluster,
+            cluster_not_read: overview.unread_cluster.map(Cow::Borrowed),
             private_keys: has_seen_keys.then_some(PrivateKeys {
                 members: secrets.members,
                 encrypted: secrets.encrypted,
                 paths,
             }),
         }
+    }
+
+    /// Returns the description to store for an intact archive, or `None` if anything about it is doubtful. The archive
+    /// may lack rules.
+    pub fn to_stored(verified: &Verification) -> Option<Vec<u8>> {
+        if verified
+            .findings
+            .iter()
+            .any(|finding| finding.severity == Severity::Warning && suggests_data_loss(finding.code))
+        {
+            return None;
+        }
+        serde_json::to_vec(&Self { verdict: Overall::Pass, problem: None, ..Self::of(verified) }).ok()
+    }
+
+    /// Reads the description that was stored for the archive `source` at the time `verified`.
+    pub fn from_stored(stored: &[u8], source: &str, verified: Timestamp) -> Option<Self> {
+        Some(Self {
+            source: listed_name(source.as_bytes()),
+            verified: Some(verified),
+            ..serde_json::from_slice(stored).ok()?
+        })
+    }
+
+    /// Returns the verdict on the archive.
+    pub fn verdict(&self) -> Overall {
+        self.verdict
     }
 
     /// Returns the time of its newest file.
@@ -170,7 +202,7 @@ impl ShownArchive {
                 TimeSource::KeptFile | TimeSource::File => "the time of the file",
                 TimeSource::Member => "its newest member",
             };
-            Made { time: time.start, only_day: time.source == TimeSource::Day, according_to }
+            Made { time: time.start, only_day: time.source == TimeSource::Day, according_to: according_to.into() }
         };
         Self { series: listed_name(series.as_bytes()), made: self.made.or(time.map(made)), ..self }
     }

@@ -24,7 +24,7 @@ const MAX_FILES: usize = 3;
 /// The output could not be written.
 pub fn write_overview(out: &mut dyn TextWriter, archive: &ShownArchive) -> io::Result<()> {
     let width = out.width().unwrap_or(USUAL_WIDTH).max(60);
-    let mut lines = vec![format!("{}: {}", archive.source, condition(archive, 0))];
+    let mut lines = vec![format!("{}: {}{}", archive.source, condition(archive, 0), earlier_check(archive))];
     for (label, text) in rows(archive, width - LABEL_COLUMNS) {
         lines.extend(wrapped_lines(&wide_row_label(label, DIMMED), &text, width));
     }
@@ -49,7 +49,7 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
     if let Some(problem) = &archive.problem {
         rows.extend([("problem", problem.message.clone()), ("fix", problem.fix.clone())]);
     }
-    let layers: Vec<&str> = archive.layers.iter().rev().copied().collect();
+    let layers: Vec<&str> = archive.layers.iter().rev().map(AsRef::as_ref).collect();
     let layers = if layers.is_empty() { "unknown".to_owned() } else { layers.join(" in ") };
     let incremental = if archive.incremental { "incremental " } else { "" };
     rows.push(("format", format!("{incremental}{layers}, {}", human_bytes(archive.bytes))));
@@ -86,7 +86,7 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
     for (kind, names) in &archive.cluster {
         rows.push((kind, format!("{}: {}", names.len(), as_many_as_fit(names.clone(), room - 7))));
     }
-    rows.extend(archive.cluster_not_read.map(|reason| ("services", format!("not shown, because {reason}"))));
+    rows.extend(archive.cluster_not_read.as_ref().map(|reason| ("services", format!("not shown, because {reason}"))));
     rows.extend(archive.databases.iter().take(MAX_DATABASES).flat_map(|database| database_rows(database, room)));
     if archive.databases.len() > MAX_DATABASES {
         rows.push((
@@ -150,6 +150,11 @@ fn condition(archive: &ShownArchive, columns: usize) -> String {
     format!("{style}{word:<columns$}{style:#}")
 }
 
+/// Marks a verdict that comes from the stored results.
+fn earlier_check(archive: &ShownArchive) -> String {
+    archive.verified.map(|time| format!(" (as of {})", time.strftime("%F %H:%M UTC"))).unwrap_or_default()
+}
+
 /// Writes a line for each archive. The archives of a series must follow each other.
 ///
 /// # Errors
@@ -177,9 +182,10 @@ pub fn write_shelf(out: &mut dyn TextWriter, archives: &[ShownArchive]) -> io::R
             let name = if is_shared { veritar_core::base_name_str(&archive.source) } else { &archive.source };
             writeln!(
                 out,
-                "  {day:<10} {} {:>9} {files:>11}  {name}",
+                "  {day:<10} {} {:>9} {files:>11}  {name}{}",
                 condition(archive, 9),
-                human_bytes(archive.bytes).to_string()
+                human_bytes(archive.bytes).to_string(),
+                earlier_check(archive)
             )?;
         }
     }

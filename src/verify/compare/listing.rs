@@ -1,11 +1,12 @@
 //! Reads the listings that `veritar list --format jsonl` writes.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, Read as _};
 use std::ops::ControlFlow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
+use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex, known_size};
 use veritar_history::document::TextOrBytes;
 
 use crate::digest::Digests;
@@ -30,9 +31,41 @@ pub enum ListingError {
     },
 }
 
-/// Whether a file that begins with `start` is a listing in the format `jsonl`.
+/// Says where a member in a listing comes from.
+#[derive(Debug, Clone, Copy)]
+pub struct ListedOrigin<'a> {
+    /// The name of the archive, if the listing covers several.
+    pub source: Option<&'a str>,
+    /// Whether the line shows that the archive is damaged.
+    pub is_damaged: bool,
+}
+
+/// Whether a file that begins with `start` is a listing in the format `jsonl`. Its keys may have any order and spacing.
 pub fn is_jsonl(start: &[u8]) -> bool {
-    start.starts_with(b"{\"path\":") || start.starts_with(b"{\"finding\":")
+    if start.starts_with(b"{\"path\":") || start.starts_with(b"{\"finding\":") {
+        return true;
+    }
+    let first_line = start.trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
+    let Ok(fields) = serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(first_line) else { return false };
+    let has = |key: &str| fields.contains_key(key);
+    has("archive_file") || (has("finding") && fields.len() == 1) || has_member_keys(has)
+}
+
+/// Whether a file that begins with `start` has the members of a listing in another JSON layout, such as an array. Test
+/// [`is_jsonl`] first.
+pub fn is_reformatted_listing(start: &[u8]) -> bool {
+    let is_json = matches!(start.trim_ascii_start().first(), Some(b'[' | b'{'));
+    let has = |key: &str| {
+        let quoted = format!("\"{key}\"");
+        let rest = |at: usize| start.get(at.saturating_add(quoted.len())..).unwrap_or_default().trim_ascii_start();
+        memchr::memmem::find_iter(start, &quoted).any(|at| rest(at).starts_with(b":"))
+    };
+    is_json && has_member_keys(has)
+}
+
+/// Whether the keys are those of a member, and not of any other record about files.
+fn has_member_keys(has: impl Fn(&str) -> bool) -> bool {
+    has("path") && (has("stored_size") || (has("kind") && has("mtime") && has("uname")))
 }
 
 /// Whether a file that begins with `start` is a listing in a format that veritar writes but cannot read.
@@ -40,13 +73,37 @@ pub fn is_other_listing(start: &[u8]) -> bool {
     start.starts_with(b"#mtree\n") || start.starts_with(b"path,kind,size,")
 }
 
-/// Reads a listing, and passes each member with its digests to `receive`, until that returns `Break`.
+/// Reads the listing of one archive, and passes each member with its digests to `receive`, until that returns `Break`.
 ///
 /// # Errors
 /// Fails if `input` cannot be read, or if a line does not describe a member.
 pub fn read_jsonl(
-    mut input: impl BufRead,
+    input: impl BufRead,
     mut receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
+) -> Result<(), ListingError> {
+    let mut first_source = None;
+    read_lines(input, |origin, entry, digests| {
+        if first_source.get_or_insert_with(|| origin.source.map(str::to_owned)).as_deref() != origin.source {
+            return Err("it is from a listing of several archives; write one listing for each archive".to_owned());
+        }
+        Ok(receive(entry, digests))
+    })
+}
+
+/// Like [`read_jsonl`], but also accepts the listing of several archives.
+///
+/// # Errors
+/// Fails if `input` cannot be read, or if a line does not describe a member.
+pub fn read_jsonl_of_several(
+    input: impl BufRead,
+    mut receive: impl FnMut(ListedOrigin<'_>, &Entry<'_>, Digests) -> ControlFlow<()>,
+) -> Result<(), ListingError> {
+    read_lines(input, |origin, entry, digests| Ok(receive(origin, entry, digests)))
+}
+
+fn read_lines(
+    mut input: impl BufRead,
+    mut receive: impl FnMut(ListedOrigin<'_>, &Entry<'_>, Digests) -> Result<ControlFlow<()>, String>,
 ) -> Result<(), ListingError> {
     let mut text = Vec::new();
     for line in 1.. {
@@ -95,12 +152,12 @@ fn parse_line(line: &[u8]) -> Result<Option<MemberLine<'static>>, String> {
 /// Passes the member that `line` describes to `receive`.
 fn read_member(
     line: &[u8],
-    receive: &mut impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
+    receive: &mut impl FnMut(ListedOrigin<'_>, &Entry<'_>, Digests) -> Result<ControlFlow<()>, String>,
 ) -> Result<ControlFlow<()>, String> {
     let Some(member) = parse_line(line)? else { return Ok(ControlFlow::Continue(())) };
 
-    if member.source.is_some() {
-        return Err("it is from a listing of several archives; write one listing for each archive".to_owned());
+    if known_size(member.size).is_none() && known_size(member.stored_size).is_some() {
+        return Err("the field `size` is missing".to_owned());
     }
     let kind = EntryKind::from_word(&member.kind).ok_or_else(|| format!("unknown kind {:?}", member.kind))?;
     let mode = u32::from_str_radix(&member.mode, 8).map_err(|_| format!("invalid mode {:?}", member.mode))?;
@@ -134,7 +191,7 @@ fn read_member(
         archive: member.archive.map_or(0, |number| number.saturating_sub(1)),
         ..Entry::new(&path, kind)
     };
-    Ok(receive(&entry, digests))
+    receive(ListedOrigin { source: member.source.as_deref(), is_damaged: member.salvage.is_some() }, &entry, digests)
 }
 
 /// Parses a time from a listing. It is either in RFC 3339, or `@` followed by seconds since 1970.

@@ -21,7 +21,9 @@ use crate::digest::{Digests, HashAlgorithms};
 
 pub use checksums::{ChecksumList, ChecksumScope};
 pub use content::ContentSummary;
-pub use listing::{ListingError, is_jsonl, is_other_listing, read_jsonl};
+pub use listing::{
+    ListedOrigin, ListingError, is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
+};
 
 /// Recorded digests or detached signatures of an archive file.
 #[derive(Clone)]

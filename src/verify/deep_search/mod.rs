@@ -22,7 +22,7 @@ use inner::InnerSearch;
 use lines::LineSearch;
 
 pub use lines::MatchingLine;
-pub use query::{Query, WantedDigest};
+pub use query::{MemberBounds, Query, WantedDigest};
 
 /// Hashing is slower than searching. A member up to this size is held, and hashed only if its content matches.
 const MAX_HELD_BYTES: usize = 4 << 20;
@@ -271,7 +271,11 @@ impl Sink for DeepSearch {
             return MemberAction::Stop;
         }
         let path = normalized(entry.path);
-        let does_name_match = self.does_name_match(&path);
+        // Decompressed content has no metadata of its own, so that of its compressed member counts.
+        let bounds = &self.shared.query.bounds;
+        let is_in_bounds =
+            !bounds.is_set() || if self.is_single_file { self.does_outer_name_match } else { bounds.admit(entry) };
+        let does_name_match = is_in_bounds && self.does_name_match(&path);
         let member = ComparedMember { path: self.full_path(&path).into(), ..ComparedMember::of(entry, None) };
         if !entry.kind.is_file() {
             if does_name_match {

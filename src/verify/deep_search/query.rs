@@ -3,6 +3,7 @@
 use std::str::FromStr;
 
 use regex::bytes::{Regex, RegexBuilder};
+use veritar_core::{Entry, Timestamp, known_size};
 
 use crate::compare::members::NamePattern;
 
@@ -21,6 +22,40 @@ pub struct Query {
     pub digest: Option<WantedDigest>,
     /// Whether inner archives and compressed members are searched too.
     pub is_nested: bool,
+    /// The limits for its modification time and size.
+    pub bounds: MemberBounds,
+}
+
+/// Selects members by their modification time and size.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MemberBounds {
+    /// The earliest time that is selected.
+    pub since: Option<Timestamp>,
+    /// The earliest time that is too late.
+    pub before: Option<Timestamp>,
+    /// The smallest size that is selected.
+    pub min_bytes: Option<u64>,
+    /// The largest size that is selected.
+    pub max_bytes: Option<u64>,
+}
+
+impl MemberBounds {
+    /// Whether there is any limit.
+    pub fn is_set(&self) -> bool {
+        *self != Self::default()
+    }
+
+    /// Whether a member is within all limits. A limit for the size selects only files, including those whose header
+    /// does not state a size.
+    pub fn admit(&self, entry: &Entry<'_>) -> bool {
+        let is_in_time = self.since.is_none_or(|since| entry.mtime >= since)
+            && self.before.is_none_or(|before| entry.mtime < before);
+        if self.min_bytes.is_none() && self.max_bytes.is_none() {
+            return is_in_time;
+        }
+        let sizes = self.min_bytes.unwrap_or(0)..=self.max_bytes.unwrap_or(u64::MAX);
+        is_in_time && entry.kind.is_file() && known_size(entry.size).is_none_or(|size| sizes.contains(&size))
+    }
 }
 
 impl Query {
@@ -32,9 +67,10 @@ impl Query {
         RegexBuilder::new(typed).multi_line(true).crlf(true).case_insensitive(ignore_case).build()
     }
 
-    /// Whether the names of the outermost members are not enough to answer the query.
+    /// Whether the headers and the SHA-256 of the outermost members are not enough to answer the query.
     pub fn is_deep(&self) -> bool {
-        self.needs_content() || self.is_nested
+        let needs_other_digest = self.digest.as_ref().is_some_and(|digest| digest.algorithm != "sha256");
+        self.content.is_some() || self.is_nested || needs_other_digest
     }
 
     pub(super) fn needs_content(&self) -> bool {
@@ -51,6 +87,13 @@ pub struct WantedDigest {
 }
 
 impl WantedDigest {
+    /// Whether it is the start of this SHA-256.
+    pub fn is_sha256(&self, sha256: &[u8; 32]) -> bool {
+        let actual = sha256.iter().flat_map(|byte| [byte >> 4, byte & 0xf]).map(|digit| Some(u32::from(digit)));
+        let wanted = self.digits.chars().map(|digit| digit.to_digit(16));
+        self.algorithm == "sha256" && wanted.zip(actual).all(|(wanted, actual)| wanted == actual)
+    }
+
     /// Whether it is among `digests`, each of which is an algorithm and its digits.
     pub fn is_in(&self, mut digests: impl Iterator<Item = (&'static str, String)>) -> bool {
         digests.any(|(algorithm, digits)| algorithm == self.algorithm && digits.starts_with(&self.digits))

@@ -39,6 +39,9 @@ pub struct MemberLine<'a> {
     /// The name of the archive, in a listing of several.
     #[serde(default, skip_serializing)]
     pub(crate) source: Option<String>,
+    /// Present if the member is incomplete, or was found after damage.
+    #[serde(default, skip_serializing)]
+    pub(crate) salvage: Option<String>,
 }
 
 impl<'a> MemberLine<'a> {
@@ -66,6 +69,7 @@ impl<'a> MemberLine<'a> {
             archive: (entry.archive > 0).then(|| entry.archive.saturating_add(1)),
             digests: BTreeMap::new(),
             source: None,
+            salvage: None,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! *salvage* it is to continue after damage, instead of stopping there.
 
 mod collector;
+mod recording;
 mod secrets;
 
 use std::io;
@@ -16,7 +17,9 @@ use veritar_archive::{
     open_zipped_snapshot, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Budget, CappedFindings, Depth, Finding, Limits, Location, SecretProvider, sort_by_location};
+use veritar_core::{
+    Budget, CappedFindings, Depth, Finding, Limits, Location, SecretProvider, UsedSecret, sort_by_location,
+};
 use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
     open_salvaged,
@@ -27,9 +30,10 @@ use crate::archive::Archive;
 use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
+use crate::member_list::ListTarget;
 use crate::options::{Progress, ReadOptions};
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
-use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled};
+use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
 use crate::zip_copy::copy_checked_zip;
 use collector::FindingCollector;
 use secrets::CheckedSecrets;
@@ -108,6 +112,10 @@ pub struct ArchiveReader {
     decodes_anything: bool,
     /// The finding about such content.
     unknown_content: Option<Finding>,
+    list_target: Option<Arc<dyn ListTarget>>,
+    /// The secrets that have opened the layers. They protect the list.
+    used_secrets: Vec<UsedSecret>,
+    is_named_like_encrypted: bool,
 }
 
 impl ArchiveReader {
@@ -198,6 +206,7 @@ impl ArchiveReader {
             ..ReadOutcome::default()
         };
         let records = std::mem::take(&mut archive.records);
+        let list_target = archive.list_target.take();
         let volumes = archive.volumes().cloned();
         let (source, total_bytes) = archive.open()?;
 
@@ -208,7 +217,7 @@ impl ArchiveReader {
         let (source, digests) = hash_source(source, ArchiveHasher::new(hashes, signatures), options.threads);
         options.progress.open(&digests, total_bytes);
 
-        let mut checked_secrets = CheckedSecrets { secrets, archive: &name, error: None };
+        let mut checked_secrets = CheckedSecrets { secrets, archive: &name, error: None, used: Vec::new() };
         // A budget limits the total work for a file, including all archives inside it. An inner archive already has
         // a share of the budget of its outer archive. Any other archive gets a new budget.
         let limits = match options.limits.budget().is_set() {
@@ -230,6 +239,7 @@ impl ArchiveReader {
         if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
+        let used_secrets = checked_secrets.used;
 
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let mut salvaged = None;
@@ -273,6 +283,9 @@ impl ArchiveReader {
             volumes,
             decodes_anything: false,
             unknown_content: None,
+            list_target,
+            used_secrets,
+            is_named_like_encrypted: is_named_like_encrypted(file_name.as_deref()),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use veritar_core::{Secret, SecretProvider};
+use veritar_core::{Secret, SecretProvider, UsedSecret};
 
 /// Wraps a secret provider and stores its errors, so that they are not mistaken for errors in reading the archive.
 pub(super) struct CheckedSecrets<'a> {
@@ -10,6 +10,8 @@ pub(super) struct CheckedSecrets<'a> {
     /// The name of the archive.
     pub(super) archive: &'a str,
     pub(super) error: Option<io::Error>,
+    /// The secrets that have opened a layer.
+    pub(super) used: Vec<UsedSecret>,
 }
 
 impl CheckedSecrets<'_> {
@@ -37,5 +39,9 @@ impl SecretProvider for CheckedSecrets<'_> {
     fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
         let answer = self.secrets.secret_keys();
         self.check(answer)
+    }
+
+    fn note_used(&mut self, used: UsedSecret) {
+        self.used.push(used);
     }
 }

@@ -7,18 +7,19 @@
 //! a layer or manifest of an image in a container registry.
 
 mod contents;
+mod stated_digest;
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use veritar_archive::{MemberAction, SingleFile, Sink, WorkerPool};
-use veritar_core::{Entry, EntryKind, Limits, SecretProvider, UNKNOWN_SIZE, clipped_path, hex, normalized, to_u64};
+use veritar_core::{
+    Entry, EntryKind, Finding, Limits, OtherTimes, SecretProvider, UNKNOWN_SIZE, clipped_path, normalized, to_u64,
+};
 use veritar_history::document::{Blob, RegistryBlobs};
 use veritar_io::{Chunk, LaneGain, touch_pages};
-use veritar_probe::{
-    ContentFault, DigestScope, EarlyFile, Evidence, ExpectedDigest, ProbeInput, ProbeResult, ProbeRunner,
-};
+use veritar_probe::{DigestScope, EarlyFile, Evidence, ProbeInput, ProbeResult, ProbeRunner};
 use veritar_rule::{ProbeRequest, RuleEvaluator};
 
 use crate::backup_manifest::BackupManifest;
@@ -27,6 +28,7 @@ use crate::content::{ContentCheck, ContentCounts, DatabaseList, DeferredChecks, 
 use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms, HashedContent, MemberHasher};
 use crate::error::Error;
 use crate::facts::FactCollector;
+use crate::member_list::MemberRecorder;
 use crate::members::MemberDigest;
 use crate::options::VerifyOptions;
 use crate::outcome::{MemberCounts, Secrets};
@@ -35,6 +37,7 @@ use crate::registry::BlobLister;
 use crate::secret_members::SecretMembers;
 use crate::survey::Survey;
 use contents::MemberPlace;
+use stated_digest::digest_fault;
 
 /// The results that a [`Verifier`] collected from the members of an archive.
 #[derive(Default)]
@@ -52,6 +55,7 @@ pub(crate) struct Verified {
     pub(crate) databases: DatabaseList,
     pub(crate) facts: FactCollector,
     pub(crate) survey: Option<Box<Survey>>,
+    pub(crate) recorder: Option<MemberRecorder>,
     pub(crate) purposes: MemberPurposes,
     /// Whether any file has content that is worth restoring.
     pub(crate) has_data: bool,
@@ -94,6 +98,7 @@ pub(crate) struct Verifier<'s> {
     databases: DatabaseList,
     facts: FactCollector,
     pub(crate) survey: Option<Box<Survey>>,
+    pub(crate) recorder: Option<MemberRecorder>,
     purposes: MemberPurposes,
     has_data: bool,
     has_encrypted_members: bool,
@@ -192,6 +197,7 @@ impl<'s> Verifier<'s> {
             counts: ContentCounts::default(),
             databases: DatabaseList::default(),
             survey: None,
+            recorder: None,
             facts: FactCollector::new(is_single_file),
             purposes: MemberPurposes::default(),
             has_data: false,
@@ -264,6 +270,7 @@ impl<'s> Verifier<'s> {
             databases: self.databases,
             facts: self.facts,
             survey: self.survey,
+            recorder: self.recorder,
             purposes: self.purposes,
             has_data: self.has_data,
             has_encrypted_members: self.has_encrypted_members,
@@ -343,6 +350,9 @@ impl<'s> Verifier<'s> {
             sha256_before_trailer: None,
         });
         self.content.add(&member.record, requested.as_ref());
+        if let (Some(recorder), Some(Digests { sha256: Some(sha256), .. })) = (&mut self.recorder, &requested) {
+            recorder.digest(sha256);
+        }
         if let (Some(member), Some(members)) = (member.listed, &mut self.members) {
             members.push(MemberDigest { digests: requested, ..*member });
         }
@@ -407,29 +417,17 @@ impl<'s> Verifier<'s> {
     }
 }
 
-/// Returns a fault if the content of a member does not match the digest that the member itself states.
-fn digest_fault(
-    expected: &ExpectedDigest,
-    scope: Option<DigestScope>,
-    digests: Option<Digests>,
-) -> Option<ContentFault> {
-    let actual = digests.and_then(|digests| match scope {
-        Some(DigestScope::WholeContent) => digests.sha256,
-        _ => digests.sha256_before_trailer,
-    });
-    if actual == Some(expected.sha256) {
-        return None;
-    }
-    let actual = match actual {
-        Some(digest) => format!("is {}", hex(&digest)),
-        None => "was not computed".to_owned(),
-    };
-    let message = format!("{}; the SHA-256 of the content {actual}", expected.on_mismatch.message);
-    Some(ContentFault { message, ..expected.on_mismatch.clone() })
-}
-
 impl Sink for Verifier<'_> {
+    fn other_times(&mut self, times: OtherTimes) {
+        self.recorder.iter_mut().for_each(|recorder| recorder.other_times(times));
+    }
+
+    fn finding(&mut self, finding: &Finding) {
+        self.recorder.iter_mut().for_each(|recorder| recorder.finding(finding));
+    }
+
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        self.recorder.iter_mut().for_each(|recorder| recorder.entry(entry));
         self.is_after_end = entry.archive > 0;
         if self.is_after_end {
             return MemberAction::Read;
@@ -528,6 +526,7 @@ impl Sink for Verifier<'_> {
 
     fn directory_listing(&mut self, bytes: &[u8]) {
         self.facts.add_listing(bytes);
+        self.recorder.iter_mut().for_each(|recorder| recorder.directory_listing(bytes));
     }
 
     fn skip_hole(&mut self) -> bool {

@@ -6,6 +6,7 @@ mod histories;
 mod jobs;
 mod layouts;
 mod losses;
+mod memory;
 mod model;
 mod schedules;
 mod sqlite_logs;

@@ -8,8 +8,8 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, Parser};
 
 use super::{
-    ACCEPT_LOSS, Config, KEYS, LIMIT_ENV, SEVERITY_ENV, SHARED_ACCEPTANCE, ValueKind, comma_separated_values,
-    directories, variable,
+    ACCEPT_LOSS, CONFIGURED_RESULTS, Config, KEYS, LIMIT_ENV, RESULTS, SEVERITY_ENV, SHARED_ACCEPTANCE, ValueKind,
+    comma_separated_values, directories, variable,
 };
 use crate::cli::args::help::with_command_groups;
 use crate::cli::terminal::exit::CliError;
@@ -94,8 +94,10 @@ impl Config {
         for option in definition.get_arguments() {
             settings.extend(self.arguments_for(option, matches).unwrap_or_default());
         }
-        if self.shares_acceptance(definition, matches) {
-            settings.push(format!("--{SHARED_ACCEPTANCE}").into());
+        for (key, flag) in [(ACCEPT_LOSS, SHARED_ACCEPTANCE), (RESULTS, CONFIGURED_RESULTS)] {
+            if self.is_only_configured((key, flag), definition, matches) {
+                settings.push(format!("--{flag}").into());
+            }
         }
         if settings.is_empty() {
             return Ok(None);
@@ -106,13 +108,13 @@ impl Config {
         Ok(Some(complete.args))
     }
 
-    /// Whether a backup gets its accepted losses from a configuration file or from the environment.
-    fn shares_acceptance(&self, definition: &Command, typed: &ArgMatches) -> bool {
+    /// Whether the command has the hidden `flag`, and gets `key` from a configuration file or from the environment.
+    fn is_only_configured(&self, (key, flag): (&str, &str), definition: &Command, typed: &ArgMatches) -> bool {
         let option = |name| definition.get_arguments().find(|option| option.get_long() == Some(name));
-        let Some((_, accept_loss)) = option(SHARED_ACCEPTANCE).zip(option(ACCEPT_LOSS)) else { return false };
-        match typed.value_source(accept_loss.get_id().as_str()) {
+        let Some((_, setting)) = option(flag).zip(option(key)) else { return false };
+        match typed.value_source(setting.get_id().as_str()) {
             Some(source) => source == ValueSource::EnvVariable,
-            None => self.values(ACCEPT_LOSS).is_some(),
+            None => self.values(key).is_some(),
         }
     }
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Limits, escaped_path, parse_duration};
 use veritar_history::GroupRule;
+use veritar_io::{ArchivePath, ObjectUrl};
 use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in, parse_toml};
 use veritar_verify::SeverityOverrides;
 
@@ -61,6 +62,7 @@ fn checked(key: &Key, value: Spanned<String>, directory: &Path, problems: &Probl
         return None;
     }
     let is_path = matches!(key.kind, ValueKind::Files | ValueKind::Directories)
+        || (key.kind == ValueKind::Place && ObjectUrl::parse(&text).is_none())
         || (key.kind == ValueKind::Rules && text != "auto" && find_built_in(&text).is_none());
     // Paths are relative to the configuration file.
     Some(if is_path { directory.join(&text).to_string_lossy().into_owned() } else { text })
@@ -83,6 +85,7 @@ impl ValueKind {
                 let is_valid = text.parse().is_ok_and(|number| range.contains(&number));
                 (is_valid, format!("a number from {} to {}", range.start(), range.end()))
             }
+            Self::Place => (ArchivePath::parse(text.into()).is_ok(), "a directory or a URL".to_owned()),
             Self::Redundancy => (values::redundancy(text).is_ok(), "1% to 100%, or none".to_owned()),
             Self::Word(words) => (words.contains(&text), words.join(" or ")),
         };

@@ -68,6 +68,8 @@ enum ValueKind {
     /// The names of databases, tables or directories.
     Items,
     Number(RangeInclusive<usize>),
+    /// A directory, relative like files, or the URL of one.
+    Place,
     /// A percentage of the archive's size, or `none`.
     Redundancy,
     /// The IDs of rule sets, or relative paths of rule files.
@@ -94,6 +96,7 @@ const KEYS: &[Key] = &[
     Key { name: "max-age", kind: ValueKind::Duration, default: &[] },
     Key { name: "passphrase-file", kind: ValueKind::Files, default: &[] },
     Key { name: "redundancy", kind: ValueKind::Redundancy, default: &["none"] },
+    Key { name: RESULTS, kind: ValueKind::Place, default: &[] },
     Key { name: "rules", kind: ValueKind::Rules, default: &["auto"] },
     Key { name: "rules-path", kind: ValueKind::Directories, default: &[] },
     Key { name: "threads", kind: ValueKind::Number(options::THREADS), default: &[] },
@@ -105,6 +108,11 @@ const KEYS: &[Key] = &[
 pub(crate) const ACCEPT_LOSS: &str = "accept-loss";
 /// The hidden flag of `veritar backup` which says that the user has not given [`ACCEPT_LOSS`] to this job alone.
 pub(crate) const SHARED_ACCEPTANCE: &str = "shared-acceptance";
+
+/// The key that names the stored results.
+const RESULTS: &str = "results";
+/// The hidden flag which says that [`RESULTS`] does not come from the command line.
+const CONFIGURED_RESULTS: &str = "configured-results";
 
 /// The variable that sets severities, as a comma-separated list of `CODE=SEVERITY`.
 const SEVERITY_ENV: &str = "VERITAR_SEVERITY";

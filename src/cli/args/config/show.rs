@@ -47,7 +47,7 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
                 continue;
             }
             (ValueKind::Number(_) | ValueKind::Flag, Some(literal)) => literal.clone(),
-            (ValueKind::Duration, None) => {
+            (ValueKind::Duration | ValueKind::Place, None) => {
                 writeln!(out, "# {} is not set", key.name)?;
                 continue;
             }

@@ -89,22 +89,21 @@ pub(super) fn run(
 
 /// Opens the archive or listing. An archive is compared with its receipt and its checksum files while it is read.
 fn open(path: &ArchivePath, reader: &SideReader<'_>) -> Result<Side, CliError> {
-    let Side { name, content } = Side::open(path, &reader.options)?;
-    let content = match content {
-        SideContent::Archive(archive) => {
+    let mut side = Side::open(path, reader)?;
+    match side.content {
+        SideContent::Archive(_) => {
             // Without certificates, signatures have no record. `Side::open` has already added those that are needed.
-            let records =
-                sidecar_records(path, &[], &FolderChecksums::default()).into_iter().filter(Record::has_record);
-            SideContent::Archive(Box::new(archive.compared_with(records)))
+            side.records = sidecar_records(path, &[], &FolderChecksums::default());
+            side.records.retain(Record::has_record);
         }
-        listing @ SideContent::Listing(_) => listing,
+        SideContent::Listing(_) => {}
         SideContent::Summary(_) => {
             return Err(CliError::Usage(format!(
                 "{path} is a receipt or report, which does not list the members; give the archive or its listing"
             )));
         }
-    };
-    Ok(Side { name, content })
+    }
+    Ok(side)
 }
 
 /// Returns the modification time of the local `file`, or of the object. The time of a pipe means nothing.

@@ -13,19 +13,23 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_audit::CatalogEntry;
 use veritar_core::{Entry, code};
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
     Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
-    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, TooManyMembers, WithUnchanged,
+    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, StoredList, StoredMember,
+    TooManyMembers, WithUnchanged,
 };
 
 use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, options};
 use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
+use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
@@ -104,6 +108,8 @@ pub(crate) struct Diff {
     #[arg(long, help_heading = DIRECTORY_HEADING)]
     pub(crate) one_file_system: bool,
     #[command(flatten)]
+    stored: ResultsArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -127,21 +133,27 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
         return Err(CliError::Usage("OLD and NEW cannot both be standard input".to_owned()));
     }
     let archive_and_directory = archive_and_directory(args)?;
-    let ignored = ignored(args);
-    let hash = if ignored.contains(&Property::Content) { "none" } else { "sha256" };
+    let hash = if ignored(args).contains(&Property::Content) { "none" } else { "sha256" };
     let mut options = options::read_options(&args.reading, hash, "none")?;
     if options.limits.hole_bytes == veritar_core::Limits::default().hole_bytes {
         options.limits.hole_bytes = COMPARED_HOLE_BYTES;
     }
     let filter = PathFilter::new(&args.only, &args.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
-    let mut reader =
-        SideReader { args, options, secrets, exit: Exit::Pass, last_read: ReadFacts::default(), unchanged_to: None };
-    if let Some((archive, directory)) = archive_and_directory {
-        return directory::run(reader, archive, directory, &filter);
-    }
+    let stored = &Stored::open(&args.stored, &args.reading, &options)?;
+    let last_read = ReadFacts::default();
+    let reader = SideReader { args, options, secrets, stored, exit: Exit::Pass, last_read, unchanged_to: None };
+    let (exit, archives) = match archive_and_directory {
+        Some((archive, directory)) => (directory::run(reader, archive, directory, &filter)?, 1),
+        None => (compare_sides(reader, &filter)?, 2),
+    };
+    stored.report(archives);
+    Ok(exit)
+}
 
-    let (old, new) = (Side::open(&args.old, &reader.options)?, Side::open(&args.new, &reader.options)?);
+fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit, CliError> {
+    let args = reader.args;
+    let (old, new) = (Side::open(&args.old, &reader)?, Side::open(&args.new, &reader)?);
     let (old_name, new_name) = (old.name.clone(), new.name.clone());
     let show = |compared, exit| -> Result<Exit, CliError> {
         let sides = ComparedSides { old: &old_name, new: &new_name, compared, is_damaged: exit != Exit::Pass };
@@ -162,7 +174,7 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
         return show(Compared::Content(old, new), reader.exit);
     }
 
-    let comparison = Rc::new(RefCell::new(MemberComparison::new(ignored, reader.options.limits.compared_bytes)));
+    let comparison = Rc::new(RefCell::new(MemberComparison::new(ignored(args), reader.options.limits.compared_bytes)));
     if !reader.members(old, |member| comparison.borrow_mut().add_old(member))? {
         return Ok(reader.exit);
     }
@@ -170,7 +182,7 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     if !reader.members(new, |member| comparison.borrow_mut().add_new(member))? {
         return Ok(reader.exit);
     }
-    let differences = comparison.take().finish(&filter);
+    let differences = comparison.take().finish(filter);
     show(Compared::Members(&differences), reader.exit)
 }
 
@@ -246,6 +258,10 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
 struct Side {
     name: String,
     content: SideContent,
+    /// The place of an archive in the stored results.
+    entry: Option<CatalogEntry>,
+    /// The recorded digests that an archive is compared with.
+    records: Vec<Record>,
 }
 
 enum SideContent {
@@ -257,7 +273,9 @@ enum SideContent {
 
 impl Side {
     /// Opens `path`, and detects whether it is an archive, a listing or a receipt.
-    fn open(path: &ArchivePath, options: &ReadOptions) -> Result<Self, CliError> {
+    fn open(path: &ArchivePath, reader: &SideReader<'_>) -> Result<Self, CliError> {
+        // The version of an archive is taken before it is opened, so that a change in between is noticed.
+        let (entry, options) = (reader.stored.entry(path), &reader.options);
         let source = MemberSource::open(path)?;
         source.warn_if_signature_is_required(options);
         let content = match source.kind {
@@ -268,7 +286,7 @@ impl Side {
                 SideContent::Summary(summary.map_err(|reason| CliError::Usage(format!("{path}: {reason}")))?)
             }
         };
-        Ok(Self { name: path.name(), content })
+        Ok(Self { name: path.name(), content, entry, records: Vec::new() })
     }
 
     fn summary(&self) -> Option<ContentSummary> {
@@ -281,6 +299,7 @@ struct SideReader<'a> {
     args: &'a Diff,
     options: ReadOptions,
     secrets: Secrets,
+    stored: &'a Stored,
     /// The worst exit code so far.
     exit: Exit,
     /// The facts about the archive that was read last. A listing leaves them unchanged.
@@ -370,6 +389,16 @@ impl SideReader<'_> {
         Ok(is_read.then(|| ContentSummary { sha256: hasher.finish(), hashes, members }))
     }
 
+    /// Returns the stored members of a side, if they have all digests that the comparison needs.
+    fn stored_list(&mut self, side: &Side) -> Result<Option<StoredList>, CliError> {
+        let is_archive = matches!(side.content, SideContent::Archive(_));
+        let Some(entry) = side.entry.as_ref().filter(|_| is_archive && !self.options.hashes.blake3) else {
+            return Ok(None);
+        };
+        let Some((list, time)) = entry.members(&mut self.secrets)? else { return Ok(None) };
+        Ok(list.compared_with(&side.records).inspect(|_| self.stored.count_answer(time)))
+    }
+
     /// Calls `select` for each member, and passes each selected value to `receive` with the digests of the member's
     /// content. Returns whether the side could be read.
     fn read<T: Send + 'static>(
@@ -378,7 +407,8 @@ impl SideReader<'_> {
         mut select: impl FnMut(&Entry<'_>) -> Option<T>,
         mut receive: impl FnMut(T, Option<Digests>) -> ControlFlow<()>,
     ) -> Result<bool, CliError> {
-        let name = side.name;
+        let name = side.name.clone();
+        let stored_list = self.stored_list(&side)?;
         let archive = match side.content {
             SideContent::Archive(archive) => *archive,
             SideContent::Summary(_) => return Ok(false),
@@ -395,11 +425,20 @@ impl SideReader<'_> {
         let inside = options::inside(&self.args.reading);
         let add_unchanged =
             |path: &[u8]| self.unchanged_to.iter().for_each(|comparison| comparison.borrow_mut().add_unchanged(path));
-        let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(&options, select, receive), &add_unchanged);
-        let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
-            all.sink.finish().map_err(|error| Error::from(error).into())
+        let reading = if let Some(list) = stored_list {
+            let mut add = |member: &StoredMember<'_>| match select(&member.entry) {
+                Some(value) => receive(value, member.digests.filter(|_| options.hashes.any())),
+                None => ControlFlow::Continue(()),
+            };
+            list.replay_with_unchanged(None, &mut add, &add_unchanged)?.try_map(|_| Ok::<_, CliError>(()))?.into()
+        } else {
+            let archive = archive.compared_with(side.records).listed_in(side.entry.as_ref().map(CatalogEntry::target));
+            let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(&options, select, receive), &add_unchanged);
+            let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
+                all.sink.finish().map_err(|error| Error::from(error).into())
+            };
+            inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?
         };
-        let reading = inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?;
         let inspected = reading.report(ArchiveCount::Several)?;
         self.last_read = inspected.archive.as_ref().map(|archive| ReadFacts::of(&archive.outcome)).unwrap_or_default();
         // `verify` also fails such an archive, because it may have been truncated between two members.

@@ -1,9 +1,9 @@
 //! Parses the value of `--since`.
 
-use jiff::Timestamp;
-use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use veritar_verify::TimeRange;
+
+use crate::cli::args::time_range;
 
 /// The value of `--since`.
 #[derive(Debug, Clone, Copy)]
@@ -13,58 +13,8 @@ pub(crate) struct Since {
     pub(super) is_now: bool,
 }
 
-/// Parses `now`, `@SECONDS`, a time, or a date, which stands for the whole day. Without a zone, local time is assumed.
 pub(super) fn parse(typed: &str) -> Result<Since, &'static str> {
-    parse_in(typed, &TimeZone::system())
+    time_range::parse(typed, &TimeZone::system())
         .map(|range| Since { range, is_now: typed == "now" })
         .ok_or("give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, @SECONDS, or `now`")
-}
-
-fn parse_in(typed: &str, zone: &TimeZone) -> Option<TimeRange> {
-    let exactly = |time| TimeRange { earliest: time, latest: time };
-    if typed == "now" {
-        return Some(exactly(Timestamp::now()));
-    }
-    if let Some(seconds) = typed.strip_prefix('@') {
-        let since_epoch = format!("PT{seconds}S").parse().ok()?;
-        return Timestamp::from_duration(since_epoch).ok().map(exactly);
-    }
-    if let Ok(time) = typed.parse() {
-        return Some(exactly(time));
-    }
-
-    let has_time_of_day = typed.contains(['T', 't', ' ']);
-    let (first, last) = if has_time_of_day {
-        let time: DateTime = typed.parse().ok()?;
-        (time, time)
-    } else {
-        let midnight = typed.parse::<Date>().ok()?.at(0, 0, 0, 0);
-        (midnight, midnight.end_of_day())
-    };
-    // A local time occurs twice in the night in which the clocks are set back.
-    let earliest = zone.to_ambiguous_timestamp(first).earlier().ok()?;
-    let latest = zone.to_ambiguous_timestamp(last).later().ok()?;
-    Some(TimeRange { earliest, latest })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_without_a_zone_are_local() {
-        let zone = TimeZone::fixed(jiff::tz::offset(2));
-        for (typed, earliest, latest) in [
-            ("2026-03-01T02:00:00Z", "2026-03-01T02:00:00Z", "2026-03-01T02:00:00Z"),
-            ("2026-03-01 03:00", "2026-03-01T01:00:00Z", "2026-03-01T01:00:00Z"),
-            ("2026-03-01", "2026-02-28T22:00:00Z", "2026-03-01T21:59:59.999999999Z"),
-            ("@86400.5", "1970-01-02T00:00:00.5Z", "1970-01-02T00:00:00.5Z"),
-        ] {
-            let expected = TimeRange { earliest: earliest.parse().unwrap(), latest: latest.parse().unwrap() };
-            assert_eq!(parse_in(typed, &zone), Some(expected), "{typed}");
-        }
-        for typed in ["", "yesterday", "@", "@x", "2026-13-01", "@99999999999999999"] {
-            assert_eq!(parse_in(typed, &zone), None, "{typed}");
-        }
-    }
 }

@@ -1,17 +1,19 @@
-//! Finds the matching members in one archive or saved listing.
+//! Finds the matching members in one archive, stored list or saved listing.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use veritar_archive::{ExpectedContent, FileName};
-use veritar_core::{Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SecretProvider as _, normalized};
+use veritar_audit::CatalogEntry;
+use veritar_core::{
+    Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SecretProvider as _, known_size, normalized,
+};
 use veritar_io::ArchivePath;
 use veritar_report::DecodedNames;
 use veritar_verify::{
-    Archive, ComparedMember, DeepSearch, Digests, Error, Hit, MemberDigester, Progress, Query, ReadOptions,
-    WithUnchanged, has_archive_suffix,
+    Archive, ComparedMember, DeepSearch, Digests, Error, Hit, MemberDigester, MemberTally, NameFilter, Progress, Query,
+    ReadOptions, StoredList, StoredMember, WithUnchanged, has_archive_suffix,
 };
 
 use super::suggestion::{Suggestion, WiderPatterns};
@@ -19,19 +21,25 @@ use crate::cli::args::CharsetArgs;
 use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::read::inspect::{self, Unreported};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
+use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::CliError;
 
 /// The estimated memory that a member takes in addition to its path.
 const MEMBER_BYTES: u64 = 256;
 
+/// The estimated memory that each archive in a listing takes.
+const ARCHIVE_BYTES: u64 = 1024;
+
 /// The pattern to look for, and the options for reading the archives.
 pub(super) struct MemberSearch {
     pub(super) query: Arc<Query>,
+    pub(super) name_filter: Option<NameFilter>,
     pub(super) wider_patterns: WiderPatterns,
     pub(super) names: CharsetArgs,
     pub(super) inside: Vec<Vec<u8>>,
     pub(super) options: ReadOptions,
     pub(super) secrets: SharedSecrets,
+    pub(super) stored: Arc<Stored>,
 }
 
 /// A member, and its names decoded with the character set of `--charset`.
@@ -41,6 +49,8 @@ type MatchedMember = (ComparedMember<'static>, Option<Box<DecodedNames>>);
 #[derive(Default)]
 pub(super) struct ArchiveMembers {
     pub(super) members: Vec<(Hit, Option<Box<DecodedNames>>)>,
+    /// The position in `members` of each path, while a search by digest looks for hard links.
+    link_targets: HashMap<Vec<u8>, usize>,
     /// The matching files that an incremental archive only lists.
     pub(super) unchanged: BTreeSet<Vec<u8>>,
     /// Whether a path that was not found may still be in the backup.
@@ -60,65 +70,104 @@ pub(super) struct ArchiveMembers {
     pub(super) is_too_large: bool,
 }
 
+/// The result of searching one file.
+pub(super) enum Searched {
+    /// The members must be discarded unless the layers of the archive prove to be authentic.
+    Archive(Box<Unreported<()>>, Box<ArchiveMembers>),
+    /// The archives in a saved listing. The listing of a single archive goes by its own name.
+    Listing(Vec<(ArchivePath, ArchiveMembers)>),
+}
+
 impl MemberSearch {
-    /// Finds the matching members at `path`. For an archive, this also returns the result of reading it, and the caller
-    /// must discard the members unless its layers prove to be authentic.
+    /// Finds the matching members at `path`.
     pub(super) fn run(
         &self,
         path: &ArchivePath,
         threads: usize,
         progress: &Arc<Progress>,
-    ) -> Result<(Option<Unreported<()>>, ArchiveMembers), CliError> {
+    ) -> Result<Searched, CliError> {
         let options = ReadOptions { progress: Arc::clone(progress), threads, ..self.options.clone() };
-        // Looking at the start of a remote object costs a request, so its name is trusted.
-        let is_remote_archive = path.file().is_none() && path.file_name().is_some_and(has_archive_suffix);
-        let archive = if is_remote_archive {
-            inspect::with_signatures(path, &options)
+        let open_again = || inspect::with_signatures(path, &options);
+        let charset = || self.names.resolve(open_again, &self.inside, &options, &mut &self.secrets);
+        let entry = self.stored.entry(path);
+
+        let (reading, found) = if let Some(list) = self.stored.members(entry.as_ref(), &mut &self.secrets)? {
+            self.in_stored_list(list, charset()?)?
         } else {
-            let source = MemberSource::open(path)?;
-            if source.kind == SourceKind::Listing {
-                source.warn_if_signature_is_required(&options);
-                return Ok((None, self.in_listing(path, source.into_listing())?));
+            // Looking at the start of a remote object costs a request, so its name is trusted.
+            let is_remote_archive = path.file().is_none() && path.file_name().is_some_and(has_archive_suffix);
+            let archive = if is_remote_archive {
+                open_again()
+            } else {
+                let source = MemberSource::open(path)?;
+                if source.kind == SourceKind::Listing {
+                    source.warn_if_signature_is_required(&options);
+                    return self.in_listing(path, source.into_listing()).map(Searched::Listing);
+                }
+                source.into_archive(&options)
+            };
+            let archive = archive.listed_in(entry.as_ref().map(CatalogEntry::target));
+            if self.query.is_deep() || (self.query.digest.is_some() && !path.can_be_read_again()) {
+                self.in_depth(archive, charset()?, &options)?
+            } else {
+                self.in_archive(archive, charset()?, &options)?
             }
-            source.into_archive(&options)
         };
-        let (reading, found) = self.in_archive(path, archive, &options)?;
-        Ok((Some(reading), found))
+
+        // Only a search of the content learns the size of a member whose header has none.
+        let lacks_size = found.members.iter().any(|(hit, _)| known_size(hit.member.size).is_none());
+        let (reading, found) = match self.query.digest {
+            Some(_) if lacks_size && path.can_be_read_again() => {
+                self.in_depth(open_again(), found.charset, &options)?
+            }
+            _ => (reading, found),
+        };
+        Ok(Searched::Archive(Box::new(reading), Box::new(found)))
     }
 
     fn in_archive(
         &self,
-        path: &ArchivePath,
         archive: Archive,
+        charset: Option<Charset>,
         options: &ReadOptions,
     ) -> Result<(Unreported<()>, ArchiveMembers), CliError> {
-        let open_again = || inspect::with_signatures(path, options);
-        let charset = self.names.resolve(open_again, &self.inside, options, &mut &self.secrets)?;
-
-        if self.query.is_deep() {
-            return self.in_depth(archive, charset, options);
-        }
-        let found = RefCell::new(ArchiveMembers { charset, ..ArchiveMembers::default() });
-        let select = |entry: &Entry<'_>| self.select(entry, &mut found.borrow_mut());
+        let (found, mut tally) = (RefCell::new(self.no_members(charset)), MemberTally::default());
+        let select = |entry: &Entry<'_>| {
+            tally.add(entry);
+            self.select(entry, &mut found.borrow_mut())
+        };
         let receive = |member, digests| {
-            found.borrow_mut().add(member, digests, options.limits.compared_bytes);
+            self.add(member, digests, &mut found.borrow_mut());
             ControlFlow::Continue(())
         };
-        let add_unchanged = |path: &[u8]| {
-            let mut found = found.borrow_mut();
-            let decoded = charset.and_then(|charset| charset.decode(path));
-            let matches =
-                self.query.name.matches(path) || decoded.is_some_and(|path| self.query.name.matches(path.as_bytes()));
-            if matches && found.charge(MEMBER_BYTES + path.len() as u64, options.limits.compared_bytes) {
-                found.unchanged.insert(path.to_vec());
-            }
-        };
+        let add_unchanged = |path: &[u8]| self.add_unchanged(path, &mut found.borrow_mut());
         let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(options, select, receive), &add_unchanged);
         let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
             all.sink.finish().map_err(|error| Error::from(error).into())
         };
         let reading = inspect::read(archive, &self.inside, options, &mut &self.secrets, new_sink, finish)?;
-        Ok((reading, found.into_inner()))
+        Ok((reading, self.completed(found.into_inner(), tally)))
+    }
+
+    fn in_stored_list(
+        &self,
+        list: StoredList,
+        charset: Option<Charset>,
+    ) -> Result<(Unreported<()>, ArchiveMembers), CliError> {
+        let (found, mut tally) = (RefCell::new(self.no_members(charset)), MemberTally::default());
+        let mut receive = |member: &StoredMember<'_>| {
+            self.add_listed(&member.entry, member.digests, &mut found.borrow_mut());
+            ControlFlow::Continue(())
+        };
+        let add_unchanged = |path: &[u8]| self.add_unchanged(path, &mut found.borrow_mut());
+        // In some character sets, even ASCII bytes stand for other letters.
+        let filter = self.name_filter.as_ref().filter(|_| charset.is_none());
+        let replayed = list.replay_with_unchanged(filter, &mut receive, &add_unchanged)?;
+        let reading = replayed.try_map(|of_all_members| {
+            tally = of_all_members;
+            Ok::<_, CliError>(())
+        })?;
+        Ok((reading.into(), self.completed(found.into_inner(), tally)))
     }
 
     fn in_depth(
@@ -154,46 +203,86 @@ impl MemberSearch {
         Ok((reading, found))
     }
 
-    fn in_listing(&self, path: &ArchivePath, listing: SavedListing) -> Result<ArchiveMembers, CliError> {
+    fn in_listing(
+        &self,
+        path: &ArchivePath,
+        listing: SavedListing,
+    ) -> Result<Vec<(ArchivePath, ArchiveMembers)>, CliError> {
         let charset = self.names.resolve_with(|guesser| add_listed_names(guesser, path))?;
-        let mut found = ArchiveMembers { charset, is_listing: true, ..ArchiveMembers::default() };
-        if self.query.content.is_some() || self.query.is_nested {
-            found.gaps.push("the content of its members, because it is only a listing".to_owned());
-        }
+        let no_members = || {
+            let mut found = ArchiveMembers { is_listing: true, ..self.no_members(charset) };
+            if self.query.content.is_some() || self.query.is_nested {
+                found.gaps.push("the content of its members, because it is only a listing".to_owned());
+            }
+            (found, MemberTally::default())
+        };
         let wanted = self.query.digest.as_ref();
-        listing.read(|entry, digests| {
+        let mut archives = BTreeMap::new();
+        let mut free_bytes = self.options.limits.compared_bytes;
+        listing.read_several(|origin, entry, digests| {
+            let source = origin.source.unwrap_or_default();
+            if !archives.contains_key(source) {
+                archives.insert(source.to_owned(), no_members());
+                free_bytes = free_bytes.saturating_sub(ARCHIVE_BYTES + source.len() as u64);
+            }
+            let Some((found, tally)) = archives.get_mut(source) else { return ControlFlow::Continue(()) };
+            tally.add(entry);
             // A listing does not name the unchanged files that such a directory of an incremental archive has.
-            found.may_have_others |=
-                self.query.is_deep() || (entry.kind == EntryKind::Directory && entry.stored_size > 0);
+            found.may_have_others |= origin.is_damaged || (entry.kind == EntryKind::Directory && entry.stored_size > 0);
             let lacks_digest = wanted.is_some_and(|wanted| wanted.algorithm != "sha256" || digests.sha256.is_none());
             if lacks_digest && entry.kind.is_file() && entry.size > 0 && found.gaps.is_empty() {
                 found.gaps.push("its files, because a listing can only be searched by the SHA-256 in it".to_owned());
             }
-            let is_wanted = self.query.content.is_none() && wanted.is_none_or(|wanted| wanted.is_in(digests.named()));
-            if let Some(member) = self.select(entry, &mut found).filter(|_| is_wanted) {
-                found.add(member, Some(digests), self.options.limits.compared_bytes);
+
+            let bytes_before = found.bytes;
+            if self.query.content.is_none() {
+                self.add_listed(entry, Some(digests), found);
             }
-            ControlFlow::Continue(())
+            free_bytes = free_bytes.saturating_sub(found.bytes - bytes_before);
+            found.is_too_large |= free_bytes == 0;
+            if found.is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        Ok(found)
+
+        if archives.is_empty() {
+            archives.insert(String::new(), no_members());
+        }
+        // A name in a listing is never taken for a URL, so that a listing cannot cause a request.
+        let path_of = |source: String| if source.is_empty() { path.clone() } else { ArchivePath::File(source.into()) };
+        Ok(archives
+            .into_iter()
+            .map(|(source, (found, tally))| (path_of(source), self.completed(found, tally)))
+            .collect())
     }
 
-    /// Returns the member if it matches. Other members only contribute to the age of the archive and to the suggestion.
+    fn no_members(&self, charset: Option<Charset>) -> ArchiveMembers {
+        let Query { digest, bounds, .. } = &*self.query;
+        // A path that is not found may only have other content, or another time.
+        let may_have_others = self.query.is_deep() || digest.is_some() || bounds.is_set();
+        ArchiveMembers { charset, may_have_others, ..ArchiveMembers::default() }
+    }
+
+    /// Adds what is known about all members, including those that do not match.
+    fn completed(&self, found: ArchiveMembers, tally: MemberTally) -> ArchiveMembers {
+        // A compressed member can hide a content, but no name.
+        let wrapped = if self.query.digest.is_some() { tally.wrapped } else { 0 };
+        let unopened = tally.archives.saturating_add(wrapped);
+        ArchiveMembers { newest: tally.newest, unopened, link_targets: HashMap::new(), ..found }
+    }
+
+    /// Returns the member if its header matches. Other members only contribute to the suggestion.
     fn select(&self, entry: &Entry<'_>, found: &mut ArchiveMembers) -> Option<MatchedMember> {
-        found.newest = found.newest.max(Some(entry.mtime.seconds));
-        // Members after the first end-of-archive marker are ignored, because tar does not extract them.
-        if entry.archive != 0 {
+        // tar does not extract the members after the first end-of-archive marker, but they can have a wanted content.
+        let is_ignored = entry.archive != 0 && self.query.digest.is_none();
+        if is_ignored || !self.query.bounds.admit(entry) {
             return None;
         }
 
         let path = normalized(entry.path);
-        let name = FileName::new(&path);
-        found.unopened += u64::from(entry.kind.is_file() && name.promise() == ExpectedContent::Archive);
         let decoded = found.charset.and_then(|charset| charset.decode(&path));
         let decoded = decoded.as_ref().map(String::as_bytes);
         let matches = self.query.name.matches(&path) || decoded.is_some_and(|path| self.query.name.matches(path));
         if !matches {
-            if found.members.is_empty() {
+            if found.members.is_empty() && self.query.digest.is_none() {
                 self.wider_patterns.improve(&mut found.suggestion, decoded.unwrap_or(&path));
             }
             return None;
@@ -202,28 +291,67 @@ impl MemberSearch {
         let decode = |charset| DecodedNames::of(&Entry { path: &path, ..entry.clone() }, charset);
         Some((ComparedMember::of(entry, None), found.charset.and_then(decode).map(Box::new)))
     }
+
+    /// Adds a member whose digests are already known, if it matches.
+    fn add_listed(&self, entry: &Entry<'_>, digests: Option<Digests>, found: &mut ArchiveMembers) {
+        // The digest is much quicker to test than the name.
+        if (entry.kind == EntryKind::Hardlink || self.has_wanted_digest(digests))
+            && let Some(member) = self.select(entry, found)
+        {
+            self.add(member, digests, found);
+        }
+    }
+
+    fn has_wanted_digest(&self, digests: Option<Digests>) -> bool {
+        let sha256 = digests.and_then(|digests| digests.sha256);
+        self.query.digest.as_ref().is_none_or(|wanted| sha256.is_some_and(|sha256| wanted.is_sha256(&sha256)))
+    }
+
+    /// Adds a member whose header matches, unless it has another digest or needs too much memory.
+    fn add(&self, (member, names): MatchedMember, digests: Option<Digests>, found: &mut ArchiveMembers) {
+        let mut member = ComparedMember { sha256: digests.and_then(|digests| digests.sha256), ..member };
+        let has_digest = self.query.digest.is_some();
+        if has_digest && member.kind == EntryKind::Hardlink {
+            // A hard link matches if its target has.
+            let position = found.link_targets.get(&*normalized(&member.target));
+            let Some((target, _)) = position.and_then(|position| found.members.get(*position)) else { return };
+            member = ComparedMember { path: member.path, ..target.member.clone() };
+        } else if has_digest && !(member.kind.is_file() && self.has_wanted_digest(digests)) {
+            return;
+        }
+
+        // A decoded name takes up to three more bytes for each byte of the raw name.
+        let factor = if names.is_some() { 4 } else { 1 } + u64::from(has_digest);
+        let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(factor);
+        if found.charge(weight, self.options.limits.compared_bytes) {
+            if has_digest {
+                found.link_targets.insert(member.path.to_vec(), found.members.len());
+            }
+            found.members.push((Hit { member, line: None, is_nested: false }, names));
+        }
+    }
+
+    /// Adds a file that an incremental archive only lists, if its name matches.
+    fn add_unchanged(&self, path: &[u8], found: &mut ArchiveMembers) {
+        let decoded = found.charset.and_then(|charset| charset.decode(path));
+        let matches =
+            || self.query.name.matches(path) || decoded.is_some_and(|path| self.query.name.matches(path.as_bytes()));
+        let max_bytes = self.options.limits.compared_bytes;
+        if !found.may_have_others && matches() && found.charge(MEMBER_BYTES + path.len() as u64, max_bytes) {
+            found.unchanged.insert(path.to_vec());
+        }
+    }
 }
 
 /// Reads the start of the listing at `path` to guess its character set.
 fn add_listed_names(guesser: &mut CharsetGuesser, path: &ArchivePath) -> Result<(), CliError> {
-    MemberSource::open(path)?.into_listing().read(|entry, _| {
+    MemberSource::open(path)?.into_listing().read_several(|_, entry, _| {
         guesser.add_names_of(entry);
         if guesser.has_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })
 }
 
 impl ArchiveMembers {
-    /// Adds a member, unless the members would then take more than `max_bytes` of memory.
-    fn add(&mut self, (member, names): MatchedMember, digests: Option<Digests>, max_bytes: u64) {
-        // A decoded name takes up to three more bytes for each byte of the raw name.
-        let factor = if names.is_some() { 4 } else { 1 };
-        let weight = MEMBER_BYTES.saturating_add(member.path.len() as u64).saturating_mul(factor);
-        if self.charge(weight, max_bytes) {
-            let member = ComparedMember { sha256: digests.and_then(|digests| digests.sha256), ..member };
-            self.members.push((Hit { member, line: None, is_nested: false }, names));
-        }
-    }
-
     /// Returns whether there is room for further `bytes`.
     fn charge(&mut self, bytes: u64, max_bytes: u64) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);

@@ -1,5 +1,6 @@
 //! `veritar find`: shows which archives contain a member, and when that member changed.
 
+mod bounds;
 mod history;
 mod member_search;
 mod suggestion;
@@ -9,27 +10,39 @@ use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_core::{counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
-use veritar_verify::{NamePattern, Progress, Query, WantedDigest, has_archive_suffix};
+use veritar_verify::{
+    FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, WantedDigest, has_archive_suffix,
+};
 
 use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
 use crate::cli::read::cat_command::{cat_command, quoted_member};
-use crate::cli::read::inspect::{self, ArchiveCount, Unreported};
+use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::read::member_source::{MemberSource, SourceKind};
+use crate::cli::read::stored::Stored;
 use crate::cli::read::{charset, search};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+use bounds::BoundsArgs;
 use history::{SearchedArchive, history, put_in_order};
-use member_search::{ArchiveMembers, MemberSearch};
+use member_search::{ArchiveMembers, MemberSearch, Searched};
 use suggestion::WiderPatterns;
+
+/// After a search of this length, a note says how to make the next one faster.
+const LONG_SEARCH: Duration = Duration::from_secs(10);
+
+/// The options with which the pattern can be left out.
+const CONDITIONS: [&str; 6] = ["content", "digest", "modified_since", "modified_before", "min_size", "max_size"];
 
 const EXAMPLES: &str = "\
 Examples:
@@ -54,7 +67,8 @@ pub(crate) struct FindArgs {
     ///
     /// The wildcards are `*`, `?`, `[…]`, `{a,b}` and `**`, as in rule files. A pattern without a slash matches a name
     /// in any directory. A pattern must match the complete name. To search for a part of a name, write `*word*`. You
-    /// can copy names from the output of `veritar list`. With --content or --digest, you can leave the pattern out.
+    /// can copy names from the output of `veritar list`. With --content, --digest, a time or a size, you can leave the
+    /// pattern out.
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
     /// Archives, saved listings or directories to search
@@ -62,7 +76,7 @@ pub(crate) struct FindArgs {
     /// A listing is the saved output of `veritar list --format jsonl --hash sha256`. `-` means standard input. veritar
     /// searches the archives in each directory and its subdirectories. If a directory contains no archives, veritar
     /// searches the listings there instead. Their names must end in `.jsonl`.
-    #[arg(required_unless_present_any = ["content", "digest"], value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
+    #[arg(required_unless_present_any = CONDITIONS, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     #[command(flatten)]
     search: SearchArgs,
@@ -91,6 +105,10 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: FoundFormat,
     #[command(flatten)]
+    stored: ResultsArgs,
+    #[command(flatten)]
+    bounds: BoundsArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -104,8 +122,8 @@ enum FoundFormat {
 }
 
 impl FindArgs {
-    /// With `--content` or `--digest`, the first argument can already be a path.
-    fn take_path_from_pattern(&mut self) -> Result<(), CliError> {
+    /// With one of the [`CONDITIONS`], the first argument can already be a path.
+    fn take_path_from_pattern(&mut self, bounds: MemberBounds) -> Result<(), CliError> {
         let first = Path::new(&self.pattern);
         let has_sibling = self
             .archives
@@ -113,7 +131,7 @@ impl FindArgs {
             .and_then(ArchivePath::file)
             .is_some_and(|next| next.is_file() && next.extension() == first.extension());
         let is_archive = first.is_file() && (has_sibling || has_archive_suffix(&self.pattern.to_string_lossy()));
-        if (self.content.is_some() || self.digest.is_some())
+        if (self.content.is_some() || self.digest.is_some() || bounds.is_set())
             && (self.archives.is_empty() || first.is_dir() || is_archive)
         {
             if first.is_dir() && first.components().count() == 1 && !self.archives.is_empty() {
@@ -135,58 +153,70 @@ impl FindArgs {
         Ok(())
     }
 
-    fn query(&self) -> Result<Query, CliError> {
+    fn query(&self, bounds: MemberBounds) -> Result<Query, CliError> {
         let name = NamePattern::new(self.pattern.as_encoded_bytes(), self.ignore_case)
             .map_err(|invalid| CliError::Usage(invalid.to_string()))?;
         let content = self.content.as_ref().map(|typed| Query::expression(typed, self.ignore_case)).transpose();
         let content = content.map_err(|invalid| CliError::Usage(format!("--content: {invalid}")))?;
-        Ok(Query { name, content, digest: self.digest.clone(), is_nested: self.nested })
+        Ok(Query { name, content, digest: self.digest.clone(), is_nested: self.nested, bounds })
     }
 }
 
 pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
-    args.take_path_from_pattern()?;
+    let bounds = args.bounds.bounds()?;
+    args.take_path_from_pattern(bounds)?;
     options::check_archives(&args.archives)?;
-    let query = Arc::new(args.query()?);
+    let query = Arc::new(args.query(bounds)?);
     let mut options = options::read_options(&args.reading, "sha256", "none")?;
     options.salvage = args.salvage;
     let max_bytes = options.limits.compared_bytes;
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     let mut exit = Exit::Pass;
     let mut not_searched = Vec::new();
-    let paths = archives(args, &mut exit, &mut not_searched)?;
+    let in_directories = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
+    let paths = archives(args, &in_directories, &mut exit, &mut not_searched);
     // A missing file is not rejected here, because it gets a more specific error when it is opened.
     let is_missing = |path: &ArchivePath| !path.exists() && !path.is_standard_input();
     args.names.check(paths.iter().all(|path| path.can_be_read_again() || is_missing(path)))?;
 
-    let count = paths.len();
+    let can_use_results = !query.is_deep() && !args.salvage;
+    let stored = if can_use_results { Stored::open(&args.stored, &args.reading, &options)? } else { Stored::default() };
+    let stored = Arc::new(stored);
     let threads = options.threads;
     let inside = options::inside(&args.reading);
     let wider_patterns = WiderPatterns::new(&args.pattern.to_string_lossy(), args.ignore_case);
     let search = MemberSearch {
         query,
+        name_filter: NameFilter::of_pattern(args.pattern.as_encoded_bytes()),
         wider_patterns,
         names: args.names,
         inside,
         options,
         secrets: SharedSecrets::new(secrets),
+        stored: Arc::clone(&stored),
     };
     let search_archive =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| search.run(path, threads, progress);
     let mut searched = Vec::new();
     let mut free_bytes = max_bytes;
     let mut is_too_large = false;
+    let mut unread = 0;
+    let started = Instant::now();
     for_each_archive(paths, threads, &args.reading.effort, None, search_archive, |path, reading| {
-        let (archive_exit, found) = report(reading);
+        let (archive_exit, archives) = report(path, reading);
         exit = inspect::worse(exit, archive_exit);
-        if let Some(found) = found {
+        unread += usize::from(archives.is_empty());
+        if let Some((_, found)) = archives.first() {
             charset::report_guess(found.charset, &path.name());
-            is_too_large = found.is_too_large || free_bytes < found.bytes;
+        }
+        for (path, found) in archives {
+            is_too_large |= found.is_too_large || free_bytes < found.bytes;
             free_bytes = free_bytes.saturating_sub(found.bytes);
-            searched.push(SearchedArchive { path: path.clone(), found, is_intact: archive_exit == Exit::Pass });
+            searched.push(SearchedArchive { path, found, is_intact: archive_exit == Exit::Pass });
         }
         if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
+    stored.forget_deleted(&args.archives, &in_directories);
 
     if is_too_large {
         output::print_error(&format!(
@@ -196,7 +226,8 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
         return Ok(inspect::worse(exit, Exit::Inconclusive));
     }
 
-    let unread = count.saturating_sub(searched.len());
+    let count = searched.len() + unread;
+    let has_archives = searched.iter().any(|archive| !archive.found.is_listing && archive.path.can_be_read_again());
     let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
     let successors = put_in_order(&mut searched, &args.search.groups.grouping());
     let command = command_for_newest(args, &searched);
@@ -206,8 +237,21 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     }
     let found = history(searched, &successors);
     write(args, &found, count, unread, &not_searched, command.as_deref())?;
+    stored.report(count);
+    let was_slow = has_archives && can_use_results && started.elapsed() >= LONG_SEARCH;
+    if was_slow && args.stored.results.is_none() && !args.reading.effort.quiet {
+        output::print_note("with `--results DIRECTORY`, veritar remembers the members, and the next search is quick");
+    }
     for gap in not_searched.iter().filter(|_| !args.reading.effort.quiet || exit != Exit::Pass) {
         output::print_note(&format!("not searched: {}", escaped_message(gap)));
+    }
+    if found.is_empty()
+        && args.digest.is_some()
+        && !args.nested
+        && not_searched.is_empty()
+        && !args.reading.effort.quiet
+    {
+        output::print_note("the content may be in an inner archive or a compressed member; --nested searches those");
     }
     if let Some(suggestion) = suggestion
         && found.is_empty()
@@ -234,24 +278,30 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     gaps
 }
 
-/// Reports the problems of one archive or listing. Returns its exit code, and its members unless it could not be read
-/// or is forged.
-fn report(reading: Result<(Option<Unreported<()>>, ArchiveMembers), CliError>) -> (Exit, Option<ArchiveMembers>) {
-    let reported = reading.and_then(|(archive, found)| {
-        let Some(archive) = archive else { return Ok((Exit::Pass, Some(found))) };
-        let (exit, sink_result) = archive.report(ArchiveCount::Several)?.brief_result();
-        Ok((exit, sink_result.map(|()| found)))
+/// Reports the problems of one archive or listing. Returns its exit code, and the members of each archive in it. There
+/// is none if the file could not be read or is forged.
+fn report(path: &ArchivePath, searched: Result<Searched, CliError>) -> (Exit, Vec<(ArchivePath, ArchiveMembers)>) {
+    let reported = searched.and_then(|searched| match searched {
+        Searched::Listing(archives) => Ok((Exit::Pass, archives)),
+        Searched::Archive(reading, found) => {
+            let (exit, sink_result) = reading.report(ArchiveCount::Several)?.brief_result();
+            Ok((exit, sink_result.map(|()| (path.clone(), *found)).into_iter().collect()))
+        }
     });
     reported.unwrap_or_else(|error| {
         error.print();
-        (error.exit(), None)
+        (error.exit(), Vec::new())
     })
 }
 
 /// Returns the archives and listings to search. Paths that cannot be searched are reported, and may worsen `exit`.
-fn archives(args: &FindArgs, exit: &mut Exit, not_searched: &mut Vec<String>) -> Result<Vec<ArchivePath>, CliError> {
-    let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
-    search::report_excluded(&found, &args.reading.effort);
+fn archives(
+    args: &FindArgs,
+    found: &FoundArchives,
+    exit: &mut Exit,
+    not_searched: &mut Vec<String>,
+) -> Vec<ArchivePath> {
+    search::report_excluded(found, &args.reading.effort);
     for (path, error) in &found.errors {
         output::print_error(&format!("failed to read {path}: {error}"));
         *exit = inspect::worse(*exit, Exit::InputOutput);
@@ -272,11 +322,11 @@ fn archives(args: &FindArgs, exit: &mut Exit, not_searched: &mut Vec<String>) ->
         not_searched.push(format!("{files}, such as {}", escaped_short(first.as_bytes())));
     }
     let (directories, archives): (Vec<ArchivePath>, _) =
-        found.paths.into_iter().partition(|path| path.file().is_some_and(Path::is_dir));
+        found.paths.iter().cloned().partition(|path| path.file().is_some_and(Path::is_dir));
     for directory in directories {
         output::print_warning(&format!("{directory} is a data directory, not an archive, and was not searched"));
     }
-    Ok([archives, listings].concat())
+    [archives, listings].concat()
 }
 
 /// Returns the saved listings among the `files` that are in `directory` or below it.

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
+use veritar_audit::CatalogEntry;
 use veritar_core::code::Severity;
 use veritar_core::{Finding, escaped, escaped_message};
 use veritar_io::ArchivePath;
@@ -24,12 +25,14 @@ use veritar_verify::{
 };
 
 use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::values::listed_hashes;
 use crate::cli::args::{CharsetArgs, ReadArgs, given_records, options};
 use crate::cli::read::archive_files::{ArchiveFiles, FileDigests};
 use crate::cli::read::charset;
-use crate::cli::read::inspect::{self, ArchiveCount, Inspected, inspect};
+use crate::cli::read::inspect::{self, ArchiveCount, Inspected, Unreported, inspect};
+use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use volumes::VolumeArgs;
@@ -127,6 +130,8 @@ pub(crate) struct List {
     #[arg(long, value_name = "FILE", requires = "salvage", hide_short_help = true, help_heading = DAMAGE)]
     pub(crate) listing: Vec<PathBuf>,
     #[command(flatten)]
+    stored: ResultsArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -181,7 +186,9 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
         return frames::run(args, &files);
     }
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, ArchiveCount::One)?;
+    let stored = open_results(args, digests)?;
+    let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, &stored, ArchiveCount::One)?;
+    stored.report(1);
     let selection_exit = report_unmatched(&selection);
     // If the archive could not be read to its end, an unmatched pattern does not prove that the member is absent.
     Ok(if exit == Exit::Pass { selection_exit } else { exit })
@@ -208,6 +215,16 @@ fn columns(args: &List, digests: ListedDigests, count: ArchiveCount) -> ListingC
     }
 }
 
+/// Opens the stored results, unless the listing needs something that they do not have.
+fn open_results(args: &List, digests: ListedDigests) -> Result<Stored, CliError> {
+    let ListedDigests { members: (hashes, legacy), files: (file_hashes, file_legacy) } = digests;
+    let needs_other_digests = hashes.blake3 || legacy.any() || file_hashes.any() || file_legacy.any();
+    if needs_other_digests || args.salvage || args.anomalies || args.file_offsets {
+        return Ok(Stored::default());
+    }
+    Stored::open(&args.stored, &args.reading, &options::read_options(&args.reading, "none", "none")?)
+}
+
 /// Lists the members of one archive. The returned selection knows which patterns have matched.
 fn list_members(
     args: &List,
@@ -215,6 +232,7 @@ fn list_members(
     selection: ListingSelection,
     digests: ListedDigests,
     secrets: &mut Secrets,
+    stored: &Stored,
     count: ArchiveCount,
 ) -> Result<(Exit, ListingSelection), CliError> {
     let (hashes, legacy) = digests.members;
@@ -226,7 +244,10 @@ fn list_members(
 
     args.names.check(files.can_be_read_again())?;
     let charset = args.names.resolve(|| files.open(&options), &options::inside(&args.reading), &options, secrets)?;
+    let entry = if let [only] = files.paths() { stored.entry(only) } else { None };
+    let stored_list = stored.members(entry.as_ref(), secrets)?;
     let (archive, file_digests) = files.open_hashed(&options, digests.files);
+    let archive = archive.listed_in(entry.as_ref().map(CatalogEntry::target));
     charset::report_guess(charset, archive.name());
     let volumes = archive.volumes().cloned();
     let paths = archive.parts().unwrap_or_else(|| files.paths().to_vec());
@@ -238,14 +259,16 @@ fn list_members(
 
     let source = columns.has_source.then(|| archive.name().to_owned());
     let mut is_header_written = columns.has_source;
-    let new_lister = |reader: &ArchiveReader| {
-        let mut hasher = hashes.any().then(|| MemberHasher::new(hashes, WorkerPool::new(hashing_threads)));
-        if let Some(hasher) = hasher.as_mut().filter(|_| reader.has_mapped_members()) {
+    // There is no reader if the members come from a stored list.
+    let new_lister = |reader: Option<&ArchiveReader>| {
+        let new_hasher = |_| MemberHasher::new(hashes, WorkerPool::new(hashing_threads));
+        let mut hasher = reader.filter(|_| hashes.any()).map(new_hasher);
+        if let Some(hasher) = hasher.as_mut().filter(|_| reader.is_some_and(ArchiveReader::has_mapped_members)) {
             hasher.expect_mapped_content();
         }
         // Listings contain no colours, so the output needs no filter that removes them.
         let mut lister = Lister::new(Box::new(output::raw()), format.writer(columns), hasher, args.anomalies);
-        lister.depth = reader.depth();
+        lister.depth = reader.map(ArchiveReader::depth).unwrap_or_default();
         lister.charset = charset;
         lister.selection = selection;
         lister.has_extras = columns.has_charset || columns.has_file_offsets || columns.has_source;
@@ -255,7 +278,7 @@ fn list_members(
         if args.anomalies {
             lister.extraction = Some(ExtractionCheck::new(&options.limits, options.now));
         }
-        if let Some(salvaged) = reader.salvaged() {
+        if let Some(salvaged) = reader.and_then(ArchiveReader::salvaged) {
             match assess_members(salvaged, &expected, &options) {
                 Ok(assessment) if assessment.is_damaged => lister.assessment = Some(assessment),
                 Ok(_) => {}
@@ -268,17 +291,25 @@ fn list_members(
         if wants_charset_hint(args, format) {
             lister.guesser = Some(Box::default());
         }
-        if args.file_offsets {
+        if let Some(reader) = reader.filter(|_| args.file_offsets) {
             lister.locator = Some(FileLocator::new(&paths, volumes, reader.formats(), &options));
         }
 
-        if reader.is_open() && lister.error.is_none() && !is_header_written {
+        if reader.is_none_or(ArchiveReader::is_open) && lister.error.is_none() && !is_header_written {
             lister.write_header();
             is_header_written = true;
         }
         lister
     };
-    let inspected = inspect(archive, &args.reading, &options, secrets, new_lister, finish)?.among(count);
+    let inspected = if let Some(list) = stored_list {
+        let mut lister = new_lister(None);
+        let replayed = list.replay(None, &mut |member| lister.add_stored(member, hashes.sha256))?;
+        let listed = finish(lister)?;
+        Unreported::from(replayed.try_map(|_| Ok::<_, CliError>(listed))?).report(ArchiveCount::One)?
+    } else {
+        inspect(archive, &args.reading, &options, secrets, |reader| new_lister(Some(reader)), finish)?
+    };
+    let inspected = inspected.among(count);
 
     let mut findings = inspected.findings();
     let (exit, listed) = if args.anomalies { write_general_findings(inspected, format)? } else { inspected.conclude() };

@@ -6,7 +6,7 @@ use veritar_io::ArchivePath;
 use veritar_report::{ListingSelection, listed_name};
 use veritar_verify::FoundArchives;
 
-use super::{List, ListFormat, ListedDigests, columns, list_members, listing_format, report_unmatched};
+use super::{List, ListFormat, ListedDigests, columns, list_members, listing_format, open_results, report_unmatched};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{ArchiveCount, worse};
@@ -33,6 +33,7 @@ pub(super) fn run(
     let found = FoundArchives::default().at(named);
     let mut exit = search::report_gaps(&found, &args.reading.effort);
     let mut secrets = Secrets::gather(&args.reading.keys, named.iter().any(ArchivePath::is_standard_input))?;
+    let stored = open_results(args, digests)?;
     let writer = listing_format(args.format).writer(columns(args, digests, ArchiveCount::Several));
     writer.begin(&mut output::raw()).map_err(|error| CliError::output(&error))?;
 
@@ -46,7 +47,7 @@ pub(super) fn run(
                 .map_err(|error| CliError::output(&error))?;
         }
         let files = ArchiveFiles::new(path, &[])?;
-        match list_members(args, &files, args.selection()?, digests, &mut secrets, ArchiveCount::Several) {
+        match list_members(args, &files, args.selection()?, digests, &mut secrets, &stored, ArchiveCount::Several) {
             Ok((own_exit, matched)) => {
                 exit = worse(exit, own_exit);
                 selection.merge(&matched);
@@ -58,5 +59,7 @@ pub(super) fn run(
             Err(error) => return Err(error),
         }
     }
+    stored.forget_deleted(named, &found);
+    stored.report(found.paths.len());
     Ok(if exit == Exit::Pass { report_unmatched(&selection) } else { exit })
 }

@@ -81,10 +81,20 @@ fn runs_share_an_audit_through_a_store() {
         requests.retain(|request| !request.ends_with(".expect"));
         assert_eq!(before - requests.len(), count);
         let each = if expected > 0 { 3 } else { 1 };
+        // The history and the catalog get up to two files each.
+        let before = requests.len();
+        requests.retain(|request| !request.contains("/.history/") && !request.contains("/.catalog/"));
+        assert!(before - requests.len() <= 4 * expected, "{before} requests");
         assert_eq!(requests.iter().filter(|request| request.contains("SHA256SUMS")).count(), 1, "{requests:#?}");
         assert_eq!(requests.len(), 1 + each * count, "{requests:#?}");
     }
     assert_eq!(report(&[&results[..], &["--merge"]].concat()), alone);
+    let find = ["find", "*.pem", "s3://backups/corpus/good/", "--passphrase-file", &passphrase];
+    let proxy = Proxy::start(&server.address, Fault::None);
+    let (code, found, error) = run(&server, &proxy.address, &[&find[..], &results].concat());
+    let (expected_code, expected, _) = run(&server, &server.address, &find);
+    assert_eq!((code, found), (expected_code, expected), "{error}");
+    assert!(!proxy.requests().iter().any(|request| request.ends_with("/swarm.tgz")), "{error}");
     // A new record can change the verdict on an archive.
     client.run(&server.environment, Task::WriteRecord, "s3://backups/corpus/good/swarm.tgz.sha256");
     let (code, changed) = report(&[&results[..], &["--merge"]].concat());

@@ -1,0 +1,243 @@
+//! Finds the backups that earlier audits have seen and that no longer exist, because they were deleted or overwritten.
+//!
+//! The evidence is the sightings in the history, and the entries of deleted archives. Each of these is a [`Trace`].
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+use jiff::Timestamp;
+use veritar_history::document::ArchiveRecord;
+use veritar_io::{ArchivePath, map_in_parallel};
+use veritar_verify::FoundArchives;
+
+use super::history::{Sighting, has_gaps};
+use super::storage::ResultStorage;
+use super::traces::{StoredFile, Trace, without_repeats};
+use super::{MAX_AGE, PARALLEL_REQUESTS, ResultEntry, Results, entry_name, file_stem};
+use crate::options::AuditOptions;
+
+/// The backups that are gone from the audited paths.
+#[derive(Default)]
+pub struct GoneBackups {
+    /// The backups, without their records.
+    pub backups: Vec<GoneBackup>,
+    /// The parts of the results that could not be read, each with the reason. They may have the evidence of a loss.
+    pub unread: Vec<String>,
+    /// The files that add nothing to the others.
+    redundant: Vec<StoredFile>,
+}
+
+/// A backup that no longer exists.
+pub struct GoneBackup {
+    /// The trace whose record is used, with the files of all traces.
+    trace: Trace,
+    /// Whether a later backup had the same path.
+    is_replaced: bool,
+}
+
+impl GoneBackup {
+    /// Whether this version of veritar has written all files about the backup, and so may remove them.
+    pub fn can_be_forgotten(&self) -> bool {
+        self.trace.files.iter().all(|file| *file != StoredFile::EarlierEntry)
+    }
+}
+
+/// The paths whose deleted archives belong to an audit.
+struct Scope<'a> {
+    typed: &'a [ArchivePath],
+    audited: Vec<String>,
+    excluded: Vec<String>,
+}
+
+impl<'a> Scope<'a> {
+    fn new(typed: &'a [ArchivePath], found: &FoundArchives) -> Self {
+        // The archives in a directory that cannot be read may still exist.
+        let unread = found.errors.iter().map(|(path, _)| path);
+        let excluded = found.excluded.iter().chain(unread).map(ArchivePath::absolute_name).collect();
+        Self { typed, audited: typed.iter().map(ArchivePath::absolute_name).collect(), excluded }
+    }
+
+    fn contains(&self, archive: &str) -> bool {
+        let is_in = |paths: &[String]| paths.iter().any(|path| Path::new(archive).starts_with(path));
+        is_in(&self.audited) && !is_in(&self.excluded)
+    }
+
+    /// An earlier run may have named the directory differently, which would put the archive into another series.
+    fn as_typed(&self, archive: &str) -> Option<String> {
+        self.typed.iter().zip(&self.audited).find_map(|(typed, absolute)| {
+            if archive == absolute {
+                return Some(typed.name());
+            }
+            let below = archive.strip_prefix(absolute.trim_end_matches('/'))?.strip_prefix('/')?;
+            Some(format!("{}/{below}", typed.name().trim_end_matches('/')))
+        })
+    }
+}
+
+/// What one stored file turns out to be.
+enum Evidence {
+    Trace(Trace),
+    Redundant(StoredFile),
+    Irrelevant,
+}
+
+impl Results {
+    /// Finds the backups that were below one of `paths`. Call this after each archive in `found` has got its result.
+    pub fn gone_backups(&self, paths: &[ArchivePath], found: &FoundArchives, options: &AuditOptions) -> GoneBackups {
+        let scope = Scope::new(paths, found);
+        let mut gone = GoneBackups::default();
+        let seen = self.seen().clone();
+        let existing: BTreeMap<String, &ArchivePath> =
+            found.paths.iter().map(|path| (path.absolute_name(), path)).collect();
+
+        let existing_entries: BTreeSet<String> = found.paths.iter().map(entry_name).collect();
+        let is_of_deleted = |name: &String| name.ends_with(".json") && !existing_entries.contains(name);
+        let names = self.storage.names().map(|names| names.into_iter().filter(is_of_deleted).collect());
+        let mut traces =
+            self.read_traces(&self.storage, names, &mut gone, |name, json| deleted_entry(name, json, &scope));
+
+        if let Some(history) = &self.history {
+            let current: BTreeSet<String> =
+                seen.iter().map(|(archive, identity)| identity.sighting_name(&file_stem(archive))).collect();
+            let names = history
+                .sighting_names()
+                .map(|names| names.into_iter().filter(|name| !current.contains(name)).collect());
+            let is_relevant = |Sighting { path, view, archive }: &Sighting| {
+                // If the archive at a path has no result, any sighting there may be of that archive.
+                let is_undecided = existing.get(path).is_some_and(|archive| !seen.contains_key(archive));
+                scope.contains(path) && !is_undecided && *view == self.view(archive)
+            };
+            traces.extend(self.read_traces(&history.storage, names, &mut gone, |name, json| {
+                let file = StoredFile::Sighting(name.to_owned());
+                match serde_json::from_slice(json) {
+                    Ok(sighting) if is_relevant(&sighting) => {
+                        Evidence::Trace(Trace::new(sighting.path, sighting.archive, file))
+                    }
+                    Ok(_) => Evidence::Irrelevant,
+                    // A crash of the machine can leave a file without its content.
+                    Err(_) if json.iter().all(|byte| *byte == 0) => Evidence::Redundant(file),
+                    Err(_) => Evidence::Irrelevant,
+                }
+            }));
+        }
+
+        let current = seen.into_iter().map(|(archive, identity)| Trace {
+            path: archive.absolute_name(),
+            identity,
+            record: Vec::new(),
+            files: Vec::new(),
+        });
+        let traces = without_repeats(current.collect(), traces, options, &mut gone.redundant);
+        gone.backups = mark_replaced(traces, &existing.keys().cloned().collect());
+        for backup in &mut gone.backups {
+            if let Some(typed) = scope.as_typed(&backup.trace.path) {
+                backup.trace.path = typed;
+            }
+        }
+        gone
+    }
+
+    fn read_traces(
+        &self,
+        storage: &ResultStorage,
+        names: io::Result<Vec<String>>,
+        gone: &mut GoneBackups,
+        interpret: impl Fn(&str, &[u8]) -> Evidence + Sync,
+    ) -> Vec<Trace> {
+        let names = names.unwrap_or_else(|error| {
+            gone.unread.push(format!("{}: {error}", storage.path_of("")));
+            Vec::new()
+        });
+        let read = |name: &String| Ok(storage.read(name)?.map_or(Evidence::Irrelevant, |json| interpret(name, &json)));
+        let mut traces = Vec::new();
+        for (name, evidence) in names.iter().zip::<Vec<io::Result<_>>>(map_in_parallel(&names, PARALLEL_REQUESTS, read))
+        {
+            match evidence {
+                Ok(Evidence::Trace(trace)) => traces.push(trace),
+                Ok(Evidence::Redundant(file)) => gone.redundant.push(file),
+                Ok(Evidence::Irrelevant) => {}
+                Err(error) => gone.unread.push(format!("{}: {error}", storage.path_of(name))),
+            }
+        }
+        traces
+    }
+
+    /// Returns the record of a backup, with its census.
+    ///
+    /// # Errors
+    /// The census could not be read.
+    pub fn record_of(&self, backup: &GoneBackup) -> io::Result<ArchiveRecord> {
+        let Trace { path, identity, record, .. } = &backup.trace;
+        let json = lz4_flex::decompress_size_prepended(record).map_err(io::Error::other)?;
+        let mut record: ArchiveRecord = serde_json::from_slice(&json)?;
+        if let (Some(history), Some(facts)) = (&self.history, &mut record.facts)
+            && facts.census.as_deref().is_none_or(has_gaps)
+            && identity.is_intact
+        {
+            facts.census = history.census(&identity.content)?.or(facts.census.take());
+        }
+
+        // Reports and comparisons tell archives apart by their names.
+        let time = record.modified.or(record.made).or(record.newest_member).unwrap_or_default();
+        let version = || format!("{path} (as of {})", time.strftime("%F %T UTC"));
+        let (source, reused_path) =
+            if backup.is_replaced { (version(), Some(path.clone())) } else { (path.clone(), None) };
+        Ok(ArchiveRecord { source, reused_path, is_deleted: true, ..record })
+    }
+
+    /// Removes the files about the `dispensable` backups, which are positions in `gone`, and all else that is of no use
+    /// any more.
+    pub fn tidy(&self, gone: &GoneBackups, dispensable: &[usize], paths: &[ArchivePath], found: &FoundArchives) {
+        // A trace is only redundant if the others were really stored and read.
+        if self.has_failed_to_store() || !gone.unread.is_empty() {
+            return;
+        }
+        // The disk of an empty directory may just not be mounted.
+        let directories: Vec<_> = paths.iter().filter(|path| !found.empty_directories.contains(path)).collect();
+        if let Some(catalog) = &self.catalog {
+            catalog.forget_deleted(&directories, &found.paths);
+        }
+        let Some(history) = self.history.as_ref().filter(|_| found.empty_directories.is_empty()) else { return };
+        self.storage.remove_abandoned_files();
+        history.storage.remove_abandoned_files();
+
+        let dispensable = dispensable.iter().filter_map(|position| gone.backups.get(*position));
+        let files: Vec<&StoredFile> =
+            dispensable.flat_map(|backup| &backup.trace.files).chain(&gone.redundant).collect();
+        // A user who may only read the results can still audit, so failures are not reported.
+        map_in_parallel(&files, PARALLEL_REQUESTS, |file| match file {
+            StoredFile::Sighting(name) => history.storage.remove(name),
+            StoredFile::Entry(name) => self.storage.remove(name),
+            StoredFile::EarlierEntry => Ok(()),
+        });
+        if !files.is_empty() {
+            let _ = history.remove_unused_censuses();
+        }
+    }
+}
+
+fn deleted_entry(name: &str, json: &[u8], scope: &Scope<'_>) -> Evidence {
+    let entry = serde_json::from_slice::<ResultEntry>(json).ok();
+    let Some(entry) = entry.filter(|entry| scope.contains(&entry.path)) else { return Evidence::Irrelevant };
+    let file = if entry.has_history { StoredFile::Entry(name.to_owned()) } else { StoredFile::EarlierEntry };
+    let is_old = entry.age() > MAX_AGE;
+    match entry.archive {
+        Some(record) => Evidence::Trace(Trace::new(entry.path, record, file)),
+        None if is_old => Evidence::Redundant(file),
+        None => Evidence::Irrelevant,
+    }
+}
+
+/// Sorts the backups by their paths and times, and marks those whose path was used again.
+fn mark_replaced(mut traces: Vec<Trace>, existing: &BTreeSet<String>) -> Vec<GoneBackup> {
+    let place = |trace: &Trace| -> (String, Option<Timestamp>) { (trace.path.clone(), trace.identity.modified) };
+    traces.sort_by_cached_key(place);
+    let mut backups = Vec::with_capacity(traces.len());
+    let mut traces = traces.into_iter().peekable();
+    while let Some(trace) = traces.next() {
+        let is_replaced = existing.contains(&trace.path) || traces.peek().is_some_and(|next| next.path == trace.path);
+        backups.push(GoneBackup { trace, is_replaced });
+    }
+    backups
+}

@@ -1,0 +1,131 @@
+//! Remembers every backup that an audit has seen, even after its path has been used again.
+//!
+//! The *history* is a subdirectory of the results with two kinds of files. A *sighting* says that some content was at
+//! some path, and has the record of that archive. The census is most of a record, and is stored once for each content.
+//! Runs only add to the history, so they can finish in any order. `gone.rs` reads it, and removes what is not needed.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use veritar_backup::Readers;
+use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::{Census, ItemKind};
+
+use super::storage::ResultStorage;
+use crate::record::AuditedArchive as _;
+
+/// The name is hidden, so a search for backups skips it.
+pub(super) const DIRECTORY: &str = ".history";
+
+const SIGHTING_SUFFIX: &str = ".json";
+const CENSUS_SUFFIX: &str = ".census";
+const CONTENT_DIGITS: usize = 32;
+
+pub(super) struct History {
+    pub(super) storage: ResultStorage,
+}
+
+/// The content of a sighting's file.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Sighting {
+    /// The absolute path or URL of the archive.
+    pub(super) path: String,
+    /// Identifies the part of the file or directory that was verified. It is empty for the whole.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) view: String,
+    /// The record, without its census and its blobs.
+    pub(super) archive: ArchiveRecord,
+}
+
+/// The facts by which a backup is recognised under any name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Identity {
+    /// A digest of the content.
+    pub(super) content: String,
+    pub(super) modified: Option<Timestamp>,
+    pub(super) bytes: u64,
+    pub(super) is_intact: bool,
+}
+
+impl Identity {
+    pub(super) fn of(record: &ArchiveRecord) -> Self {
+        let of_members = record.content.iter().flat_map(|digests| digests.values()).next();
+        let digest = record.digests.get("sha256").or(record.digests.get("blake3")).or(of_members);
+        // Without any digest, the figures have to do.
+        let figures = || {
+            let second = |time: Option<Timestamp>| time.map_or(0, Timestamp::as_second);
+            let times = [record.modified, record.newest_member].map(second);
+            let text = format!("{} {} {} {}", record.bytes, record.entries, times[0], times[1]);
+            blake3::hash(text.as_bytes()).to_string()
+        };
+        let digits = digest.cloned().unwrap_or_else(figures);
+        Self {
+            content: digits.chars().filter(char::is_ascii_hexdigit).take(CONTENT_DIGITS).collect(),
+            modified: record.modified,
+            bytes: record.bytes,
+            is_intact: record.verdict == Overall::Pass || record.lacks_only_rules(),
+        }
+    }
+
+    /// Returns the file name of the sighting at the path with this stem.
+    pub(super) fn sighting_name(&self, stem: &str) -> String {
+        format!("{stem}.{}.{}{SIGHTING_SUFFIX}", self.modified.map_or(0, Timestamp::as_second), self.content)
+    }
+}
+
+/// Whether a census has members that were not read, so that another run may have taken a better one.
+pub(super) fn has_gaps(census: &Census) -> bool {
+    census.items.values().any(|item| item.kind == ItemKind::Unread)
+}
+
+impl History {
+    pub(super) fn within(results: &ResultStorage) -> io::Result<Self> {
+        Ok(Self { storage: results.subdirectory(DIRECTORY, Readers::Everyone)? })
+    }
+
+    /// Records that an archive was seen. `stem` is the start of the names of all files about its path.
+    pub(super) fn add(&self, stem: &str, mut sighting: Sighting) -> io::Result<()> {
+        if sighting.archive.verdict == Overall::Error {
+            return Ok(());
+        }
+        let identity = Identity::of(&sighting.archive);
+        let census = sighting.archive.facts.as_mut().and_then(|facts| facts.census.take());
+        // The lists of blobs are long, and only needed for a restore.
+        sighting.archive.blobs = None;
+
+        let (name, json) = (identity.sighting_name(stem), serde_json::to_vec(&sighting)?);
+        if !identity.is_intact {
+            // A run without the passphrase must not erase what an earlier run has learnt.
+            return self.storage.create(&name, &json).map(drop);
+        }
+        // The sighting comes first, because another run would remove a census that has none.
+        self.storage.replace(&name, &json)?;
+        let Some(census) = census else { return Ok(()) };
+        let (name, json) = (identity.content + CENSUS_SUFFIX, serde_json::to_vec(&census)?);
+        if has_gaps(&census) { self.storage.create(&name, &json).map(drop) } else { self.storage.replace(&name, &json) }
+    }
+
+    pub(super) fn sighting_names(&self) -> io::Result<Vec<String>> {
+        let mut names = self.storage.names()?;
+        names.retain(|name| name.ends_with(SIGHTING_SUFFIX));
+        Ok(names)
+    }
+
+    /// Returns the census of some content, or `None` if it is missing or damaged.
+    pub(super) fn census(&self, content: &str) -> io::Result<Option<Box<Census>>> {
+        let json = self.storage.read(&format!("{content}{CENSUS_SUFFIX}"))?;
+        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
+    }
+
+    /// Removes the censuses that no sighting refers to.
+    pub(super) fn remove_unused_censuses(&self) -> io::Result<()> {
+        // A single listing could miss a new sighting, and still have its census.
+        let (names, sightings) = (self.storage.names()?, self.sighting_names()?);
+        let used: BTreeSet<&str> = sightings.iter().filter_map(|name| name.rsplit('.').nth(1)).collect();
+        let is_unused =
+            |name: &&String| name.strip_suffix(CENSUS_SUFFIX).is_some_and(|content| !used.contains(content));
+        names.iter().filter(is_unused).try_for_each(|name| self.storage.remove(name))
+    }
+}

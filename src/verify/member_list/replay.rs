@@ -1,0 +1,227 @@
+//! Reads a stored list in place of its archive.
+
+use std::io::{self, Read};
+use std::ops::ControlFlow;
+
+use veritar_archive::tar::{ByteCounts, EndMarker};
+use veritar_archive::{Sink as _, SkipAllSink, WalkSummary};
+use veritar_core::{Entry, Finding, OtherTimes};
+use veritar_envelope::Format;
+use zstd_safe::DCtx;
+
+use super::block::{BLOCK_TAG, Columns, SUMMARY_TAG, StoredColumn, malformed};
+use super::fields::{Cursor, Note, Previous};
+use super::summary::{MemberTally, StoredFinding, Summary};
+use super::{ListedFile, NameFilter};
+use crate::compare::Record;
+use crate::digest::{Digests, HashAlgorithms};
+use crate::error::Error;
+use crate::settle::{ComparedRecords, ReadOutcome, Settled, Unsettled};
+use crate::unchanged::WithUnchanged;
+
+/// The list of an archive that was intact when it was read.
+pub struct StoredList {
+    archive: String,
+    file: ListedFile,
+    records: ComparedRecords,
+    input: Box<dyn Read>,
+}
+
+/// A member of a stored list.
+pub struct StoredMember<'a> {
+    /// The metadata.
+    pub entry: Entry<'a>,
+    /// The times that only some archives record.
+    pub times: OtherTimes,
+    /// The SHA-256, if the member has content.
+    pub digests: Option<Digests>,
+    notes: &'a [(u64, Note<'a>)],
+}
+
+impl StoredMember<'_> {
+    /// Returns the findings about the member.
+    pub fn findings(&self) -> impl Iterator<Item = Finding> {
+        self.notes.iter().filter_map(|(_, note)| match note {
+            Note::Finding(json) => serde_json::from_slice::<StoredFinding>(json).ok()?.into_finding(),
+            Note::Listing(_) => None,
+        })
+    }
+}
+
+type Receive<'r> = &'r mut dyn FnMut(&StoredMember<'_>) -> ControlFlow<()>;
+
+impl StoredList {
+    /// Wraps the bytes of a list, whose integrity the caller has checked. `archive` is the name for messages.
+    pub fn new(archive: String, file: ListedFile, input: Box<dyn Read>) -> Self {
+        Self { archive, file, records: ComparedRecords::default(), input }
+    }
+
+    /// Compares the stored digests of the archive file with `records`. Returns `None` if a record needs another digest.
+    pub fn compared_with(self, records: &[Record]) -> Option<Self> {
+        let ListedFile { bytes, digests } = self.file;
+        let stored = HashAlgorithms { sha256: digests.sha256.is_some(), blake3: digests.blake3.is_some() };
+        let can_compare = |record: &Record| stored | record.hashes() == stored && record.signatures().is_none();
+        let compare = || ComparedRecords::of(records, |record| record.compare(&digests, bytes, &[]));
+        records.iter().all(can_compare).then(|| Self { records: compare(), ..self })
+    }
+
+    /// Passes the members to `receive`, until that returns `Break`. With a filter, members that cannot match may be
+    /// left out. The result has the findings that reading the archive gave.
+    ///
+    /// # Errors
+    /// The list cannot be read, or is malformed.
+    pub fn replay(mut self, filter: Option<&NameFilter>, receive: Receive<'_>) -> Result<Settled<MemberTally>, Error> {
+        let end = read_blocks(&mut *self.input, filter, receive);
+        let end = end.map_err(|error| Error::Input { archive: self.archive.clone(), error })?;
+
+        // The list does not keep the layout of the archive, which no command shows without reading it.
+        let summary = WalkSummary {
+            counts: ByteCounts::default(),
+            end_marker: EndMarker::Complete,
+            is_complete: true,
+            is_stopped: end.is_none(),
+            format: Format::Tar,
+        };
+        let (tally, findings) = end.unwrap_or_default();
+        let outcome = ReadOutcome {
+            archive: self.archive,
+            findings,
+            summary: Some(summary),
+            bytes: self.file.bytes,
+            digests: self.file.digests,
+            records: self.records,
+            ..ReadOutcome::default()
+        };
+        Ok(Unsettled::new(outcome, tally).settle())
+    }
+
+    /// Like [`Self::replay`], but also passes the files that an incremental archive only lists to `add_unchanged`.
+    ///
+    /// # Errors
+    /// The list cannot be read, or is malformed.
+    pub fn replay_with_unchanged(
+        self,
+        filter: Option<&NameFilter>,
+        receive: Receive<'_>,
+        add_unchanged: &dyn Fn(&[u8]),
+    ) -> Result<Settled<MemberTally>, Error> {
+        let mut listings = WithUnchanged::new(SkipAllSink, add_unchanged);
+        self.replay(filter, &mut |member| {
+            for (_, note) in member.notes {
+                if let Note::Listing(piece) = note {
+                    listings.entry(&member.entry);
+                    listings.directory_listing(piece);
+                }
+            }
+            receive(member)
+        })
+    }
+}
+
+/// Returns the content of the summary, or `None` if `receive` has stopped.
+fn read_blocks(
+    input: &mut dyn Read,
+    filter: Option<&NameFilter>,
+    receive: Receive<'_>,
+) -> io::Result<Option<(MemberTally, Vec<Finding>)>> {
+    let mut context = DCtx::try_create().ok_or(io::ErrorKind::OutOfMemory)?;
+    let mut stored = Columns::<StoredColumn>::default();
+    loop {
+        let mut tag = [0];
+        input.read_exact(&mut tag)?;
+        match tag {
+            [BLOCK_TAG] => stored.all_mut().into_iter().try_for_each(|column| column.read(input))?,
+            [SUMMARY_TAG] => return read_summary(input, &mut context).map(Some),
+            _ => return Err(malformed()),
+        }
+
+        let (names, notes) = (stored.names.decode(&mut context)?, stored.notes.decode(&mut context)?);
+        let candidates = Candidates::new(names, filter);
+        if candidates.is_empty() && notes.is_empty() {
+            continue;
+        }
+        let (fields, digests) = (stored.fields.decode(&mut context)?, stored.digests.decode(&mut context)?);
+        let columns = Columns { names, notes, fields, digests };
+        if replay_block(&columns, candidates, receive).ok_or_else(malformed)?.is_break() {
+            return Ok(None);
+        }
+    }
+}
+
+fn read_summary(input: &mut dyn Read, context: &mut DCtx<'_>) -> io::Result<(MemberTally, Vec<Finding>)> {
+    let mut column = StoredColumn::default();
+    column.read(input)?;
+    let Summary { tally, findings } = serde_json::from_slice(column.decode(context)?).map_err(|_| malformed())?;
+    let findings: Option<Vec<Finding>> = findings.into_iter().map(StoredFinding::into_finding).collect();
+    Ok((tally, findings.ok_or_else(malformed)?))
+}
+
+/// Passes on the candidates, and the members with notes. Returns `None` if the block is malformed.
+fn replay_block(
+    columns: &Columns<&[u8]>,
+    mut candidates: Candidates<'_>,
+    receive: Receive<'_>,
+) -> Option<ControlFlow<()>> {
+    let mut all_notes = Vec::new();
+    let mut encoded_notes = Cursor(columns.notes);
+    while !encoded_notes.0.is_empty() {
+        all_notes.push(Note::decode(&mut encoded_notes)?);
+    }
+
+    let (mut later_notes, mut fields) = (all_notes.as_slice(), Cursor(columns.fields));
+    let mut later_digests = columns.digests.as_chunks::<32>().0.iter();
+    let (mut previous, mut attributes) = (Previous::<&[u8]>::default(), Vec::new());
+    let mut start = 0;
+    for (position, end) in (0_u64..).zip(memchr::memchr_iter(0, columns.names)) {
+        if candidates.is_empty() && later_notes.is_empty() {
+            break;
+        }
+        let path = columns.names.get(start..end)?;
+        start = end.checked_add(1)?;
+        let (entry, times) = previous.decode(&mut fields, path, &mut attributes)?;
+        let sha256 = if entry.content_bytes().is_some() { Some(later_digests.next()?) } else { None };
+        let note_count = later_notes.iter().take_while(|(member, _)| *member == position).count();
+        let notes = later_notes.split_off(..note_count)?;
+
+        if candidates.take(path, end) || !notes.is_empty() {
+            let digests = sha256.map(|sha256| Digests { sha256: Some(*sha256), ..Digests::default() });
+            let member = StoredMember { entry: Entry { attributes: &attributes, ..entry }, times, digests, notes };
+            if receive(&member).is_break() {
+                return Some(ControlFlow::Break(()));
+            }
+        }
+    }
+    Some(ControlFlow::Continue(()))
+}
+
+/// Finds the names of a block that a filter does not rule out.
+struct Candidates<'a> {
+    names: &'a [u8],
+    filter: Option<&'a NameFilter>,
+    /// The offset at which the filter matches next.
+    next: Option<usize>,
+    /// Whether any name is not ASCII. Such a name is always a candidate, because normalising its Unicode changes it.
+    has_other_characters: bool,
+}
+
+impl<'a> Candidates<'a> {
+    fn new(names: &'a [u8], filter: Option<&'a NameFilter>) -> Self {
+        let next = filter.and_then(|filter| filter.next_candidate(names, 0));
+        Self { names, filter, next, has_other_characters: !names.is_ascii() }
+    }
+
+    /// Whether no further name is a candidate.
+    fn is_empty(&self) -> bool {
+        self.filter.is_some() && self.next.is_none() && !self.has_other_characters
+    }
+
+    /// Returns whether the next name, which ends at the offset `end`, is a candidate.
+    fn take(&mut self, name: &[u8], end: usize) -> bool {
+        let Some(filter) = self.filter else { return true };
+        let is_found = self.next.is_some_and(|next| next < end);
+        if is_found {
+            self.next = filter.next_candidate(self.names, end);
+        }
+        is_found || (self.has_other_characters && !name.is_ascii())
+    }
+}

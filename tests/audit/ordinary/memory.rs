@@ -1,0 +1,158 @@
+//! Stored results are the history of a job that reuses its file names. The oracle is the same job with dates in its
+//! names, of which all archives are kept.
+
+use serde_json::Value;
+use support::by_tier;
+use support::shell::Shell;
+
+use super::json_of;
+
+/// Defines `dump TABLE...`, which prints a PostgreSQL dump, and `pack DAY FILE`, which writes the backup of that day.
+const JOB: &str = r#"
+    dump() {
+        printf -- '--\n-- PostgreSQL database dump\n--\n\nSET statement_timeout = 0;\n\n'
+        for table; do
+            printf 'CREATE TABLE public.%s (id integer);\nCOPY public.%s (id) FROM stdin;\n' $table $table
+            seq 300; printf '\\.\n\n'
+        done
+        printf -- '--\n-- PostgreSQL database dump complete\n--\n\n'
+    }
+    pack() { echo $1 > site/day; tar -czf $2 site; touch -d "2020-01-01 03:00 UTC $1 days" $2; }
+    on() { date -u -d "2020-01-01 $1 days" +%F; }
+"#;
+
+fn site() -> Shell {
+    Shell::new(&format!("{JOB} mkdir b dated site; seq 30000 > site/data; dump contacts > site/crm.sql"))
+}
+
+/// Audits on the morning of a day. Returns the exit code, and the codes of all errors and warnings about each series.
+fn audit(shell: &Shell, day: usize, arguments: &str) -> (i32, Vec<Vec<String>>) {
+    let (exit, report) = json_of(shell, &format!("{JOB} veritar audit --at $(on {day})T07:00:00Z {arguments}"));
+    let codes = |series: &Value| {
+        let findings = series["findings"].as_array().unwrap().iter().filter(|finding| finding["severity"] != "info");
+        findings.map(|finding| finding["code"].as_str().unwrap().to_owned()).collect()
+    };
+    (exit, report["series"].as_array().unwrap().iter().map(codes).collect())
+}
+
+#[test]
+fn reused_names_give_the_findings_of_dated_names() {
+    for (job, options) in [
+        ("pack DAY b/site.tgz", ""),
+        ("pack DAY b/site.tgz", "--hash none"),
+        ("mv b/site.tgz.1 b/site.tgz.2 || true; mv b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
+        ("mv b/site.tgz b/site.1.tgz || true; pack DAY b/site.tgz", ""),
+        ("rm -rf b/daily.1; mv b/daily.0 b/daily.1 || true; mkdir b/daily.0; pack DAY b/daily.0/site.tgz", ""),
+    ] {
+        let shell = site();
+        // The job misses day 4, loses its database on day 6, and stops after day 8.
+        for day in [0, 1, 2, 3, 5, 6, 7, 8, 14] {
+            let loss = if day == 6 { "rm site/crm.sql;" } else { "" };
+            if day <= 8 {
+                let job = job.replace("DAY", &day.to_string());
+                shell.ok(&format!("{JOB} {loss} {job}; pack {day} dated/site-$(on {day}).tgz"));
+            }
+            let expected = audit(&shell, day, "dated");
+            assert_eq!(expected.0, i32::from(day >= 6));
+            assert_eq!(audit(&shell, day, &format!("b --results r {options}")), expected, "day {day} of {job}");
+        }
+    }
+}
+
+#[test]
+fn an_overwritten_archive_is_not_offered_as_the_last_copy() {
+    let shell = site();
+    for day in 0..2 {
+        shell.ok(&format!("{JOB} pack {day} b/site.tgz; rm -f site/crm.sql"));
+        audit(&shell, day, "b --results r");
+    }
+    let (exit, text, _) = shell.run("veritar audit b --results r --at 2020-01-02");
+    assert_eq!(exit, 1);
+    assert!(text.contains("site.tgz (as of 2020-01-01 03:00:00 UTC)") && text.contains("no longer here"), "{text}");
+    let option = text.split('`').find(|quoted| quoted.starts_with("--accept-loss")).unwrap();
+    assert_eq!(shell.ok(&format!("veritar audit b --results r --at 2020-01-02 -q {option}")), "");
+}
+
+#[test]
+fn the_history_is_bounded_and_keeps_a_loss() {
+    let shell = site();
+    let days = by_tier(100, 800);
+    // The nights are audited in batches, of which retention leaves the newest archive.
+    for first in (0..days).step_by(25) {
+        shell.ok(&format!(
+            "{JOB} for day in $(seq {first} {}); do [ $day != 9 ] || rm site/crm.sql; pack $day b/site-$(on $day).tgz; done",
+            first + 24
+        ));
+        assert_eq!(audit(&shell, first + 24, "b --results r").0, 1);
+        shell.ok("ls b/* | head -n -1 | xargs rm");
+    }
+    for _ in 0..2 {
+        let (exit, text, _) = shell.run(&format!("{JOB} veritar audit b --results r --at $(on {days})"));
+        assert_eq!(exit, 1);
+        assert!(
+            text.contains("--accept-loss site/crm.sql@2020-01-10") || text.contains("'site/crm.sql@2020-01-10"),
+            "{text}"
+        );
+    }
+    // The newest 60 backups are kept, and four around the loss.
+    for files in ["r/*.json", "r/.history/*.json", "r/.history/*.census"] {
+        assert_eq!(shell.ok(&format!("ls {files}")).lines().count(), 64, "{files}");
+    }
+    assert_eq!(shell.ok("ls r/.catalog").lines().count(), 2);
+}
+
+#[test]
+fn the_entry_of_an_earlier_release_becomes_history() {
+    let shell = site();
+    shell.ok(&format!(
+        r#"{JOB} pack 0 b/site.tgz; veritar audit b --results r
+        rm -r r/.history r/.catalog; sed -i 's/,"has_history":true//' r/*.json; ! grep -q has_history r/*.json
+        rm site/crm.sql; pack 1 b/site.tgz"#
+    ));
+    assert_eq!(audit(&shell, 1, "b --results r"), (1, vec![vec!["loss/database".to_owned()]]));
+}
+
+#[test]
+fn a_history_that_cannot_be_read_permits_no_ready() {
+    let shell = site();
+    shell.ok(&format!("{JOB} pack 0 b/site.tgz; veritar audit b --results r; mkdir r/.history/unreadable.json"));
+    shell.fails("veritar audit b --results r", 4, &["unreadable.json", "may show a loss"]);
+}
+
+#[test]
+fn a_mirror_does_not_stand_in_for_a_wiped_one() {
+    let shell = site();
+    shell.ok(&format!(
+        "{JOB} mkdir b/disk1; for day in 0 1 2; do pack $day b/disk1/site-$(on $day).tgz; done; cp -a b/disk1 b/disk2"
+    ));
+    assert_eq!(audit(&shell, 2, "b --results r"), (0, vec![vec![], vec![]]));
+    shell.ok("rm b/disk2/*");
+    for _ in 0..2 {
+        assert_eq!(audit(&shell, 2, "b --results r"), (1, vec![vec![], vec!["audit/missed-backups".to_owned()]]));
+    }
+}
+
+#[test]
+fn an_overwritten_differential_backup_needs_only_the_full_one() {
+    let shell = site();
+    shell.ok("tar -g full -czf b/site-full.tgz site; touch -d '2020-01-01 03:00 UTC' b/*");
+    for day in 1..4 {
+        shell.ok(&format!(
+            "echo {day} > site/new-{day}; cp full state; tar -g state -czf b/site-diff.tgz site
+            touch -d '2020-01-01 03:00 UTC {day} days' b/site-diff.tgz"
+        ));
+        assert_eq!(audit(&shell, day, "b --results r").0, 0, "day {day}");
+    }
+}
+
+#[test]
+fn a_collapsed_size_is_not_forgotten() {
+    let shell = site();
+    shell.ok(&format!(
+        "{JOB} rm site/crm.sql; for day in $(seq 0 75); do [ $day != 5 ] || rm site/data; pack $day b/site-$(on $day).tgz; done"
+    ));
+    for _ in 0..3 {
+        assert_eq!(audit(&shell, 75, "b --results r"), (1, vec![vec!["audit/newest-shrunk".to_owned()]]));
+        shell.ok("ls b/* | head -n -1 | xargs rm -f");
+    }
+}
