@@ -177,31 +177,25 @@ impl<'a> Entry<'a> {
 /// `./x`, `/x`, `x` and `x/` are the same; the root is empty. `..` is kept, because the extraction check reports it.
 #[must_use]
 pub fn normalized(path: &[u8]) -> Cow<'_, [u8]> {
-    if is_certainly_normalized(path) {
-        return Cow::Borrowed(path);
-    }
-
-    let is_ignored = |part: &&[u8]| part.is_empty() || *part == b".";
+    // Most paths only need to be trimmed, which avoids a copy.
     let trimmed = path.strip_prefix(b"./").unwrap_or(path);
     let trimmed = trimmed.strip_suffix(b"/").unwrap_or(trimmed);
-    // Most other paths only need to be trimmed, which avoids a copy.
-    if !trimmed.split(|byte| *byte == b'/').any(|part| is_ignored(&part)) {
+    if is_normalized(trimmed) {
         return Cow::Borrowed(trimmed);
     }
-    let parts: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|part| !is_ignored(part)).collect();
+    let parts: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|part| !part.is_empty() && *part != b".").collect();
     Cow::Owned(parts.join(&b'/'))
 }
 
-/// A fast test for the common case that a path is already normalised. Its loop has no branches.
-///
-/// The test is conservative: it returns false for some normalised paths, such as `a/.hidden`.
-fn is_certainly_normalized(path: &[u8]) -> bool {
-    let mut has_suspect_pair = 0_u8;
-    for (byte, next) in path.iter().zip(path.iter().skip(1)) {
-        // A slash that is followed by a slash or a dot may start an empty component or `.`.
-        has_suspect_pair |= u8::from(*byte == b'/') & (u8::from(*next == b'/') | u8::from(*next == b'.'));
+/// Whether no component of a path is empty or `.`. The loop has no branches, so that it is vectorised.
+fn is_normalized(path: &[u8]) -> bool {
+    let mut has_inner_fault = 0_u8;
+    let (seconds, thirds) = (path.get(1..).unwrap_or_default(), path.get(2..).unwrap_or_default());
+    for ((first, second), third) in path.iter().zip(seconds).zip(thirds) {
+        let is_dot = u8::from(*second == b'.') & u8::from(*third == b'/');
+        has_inner_fault |= u8::from(*first == b'/') & (u8::from(*second == b'/') | is_dot);
     }
-    has_suspect_pair == 0 && !matches!(path.first(), None | Some(b'/' | b'.')) && path.last() != Some(&b'/')
+    has_inner_fault == 0 && !matches!(path, [b'.'] | [b'/', ..] | [b'.', b'/', ..] | [.., b'/'] | [.., b'/', b'.'])
 }
 
 #[cfg(test)]
@@ -219,5 +213,17 @@ mod tests {
         assert_eq!(&*normalized(b"../x"), b"../x");
         assert_eq!(&*normalized(b".hidden"), b".hidden");
         assert_eq!(&*normalized(b"a/..b"), b"a/..b");
+    }
+
+    #[test]
+    fn every_short_path_keeps_exactly_its_real_components() {
+        let mut paths = vec![String::new()];
+        for _ in 0..7 {
+            paths = paths.iter().flat_map(|path| ["a", ".", "/"].map(|letter| format!("{path}{letter}"))).collect();
+            for path in &paths {
+                let components: Vec<&str> = path.split('/').filter(|part| !["", "."].contains(part)).collect();
+                assert_eq!(&*normalized(path.as_bytes()), components.join("/").as_bytes(), "{path}");
+            }
+        }
     }
 }

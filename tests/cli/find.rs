@@ -154,6 +154,7 @@ fn the_listing_of_a_directory_answers_like_the_directory() {
     assert!(expected.contains("removed") && expected.contains("changed"), "{expected}");
     assert_eq!(shell.ok("rm -r b; veritar find '*' all.jsonl"), expected);
     assert_eq!(shell.ok("sort all.jsonl | veritar find '*' -"), expected);
+    shell.fails("gzip -k all.jsonl; veritar find kept all.jsonl.gz", 2, &["compressed listing"]);
     shell.fails("veritar diff all.jsonl all.jsonl", 2, &["several archives"]);
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct Backup {
     pub(crate) is_incremental: bool,
     pub(crate) is_deleted: bool,
     /// Whether it is deleted, and a later backup has had its path.
-    is_replaced: bool,
+    pub(crate) is_replaced: bool,
     /// The number in the receipt, and a name for the backups whose numbers can be compared with it.
     pub(crate) sequence: Option<(String, u64)>,
     /// The identifier of the machine that wrote the backup, if its receipt has one.

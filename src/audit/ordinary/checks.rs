@@ -398,7 +398,9 @@ impl<'a> Checks<'a> {
 
     fn report_missed(&mut self) {
         if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
-            self.add(finding(&code::AUDIT_MISSED, message));
+            let reuses_names = self.backups.iter().any(|backup| backup.is_replaced);
+            let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
+            self.add(finding(&code::AUDIT_MISSED, message + doubt));
         }
     }
 

@@ -11,9 +11,9 @@ use veritar_history::document::ArchiveRecord;
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::FoundArchives;
 
-use super::history::{Sighting, has_gaps};
+use super::history::{History, Identity, Sighting, has_gaps};
 use super::storage::ResultStorage;
-use super::traces::{StoredFile, Trace, without_repeats};
+use super::traces::{Distinct, StoredFile, Trace, distinct_backups};
 use super::{MAX_AGE, PARALLEL_REQUESTS, ResultEntry, Results, entry_name, file_stem};
 use crate::options::AuditOptions;
 
@@ -24,6 +24,8 @@ pub struct GoneBackups {
     pub backups: Vec<GoneBackup>,
     /// The parts of the results that could not be read, each with the reason. They may have the evidence of a loss.
     pub unread: Vec<String>,
+    /// The time of the original of each existing archive that rotation has copied, by the name of that archive.
+    pub first_times: BTreeMap<String, Timestamp>,
     /// The files that add nothing to the others.
     redundant: Vec<StoredFile>,
 }
@@ -98,28 +100,14 @@ impl Results {
             self.read_traces(&self.storage, names, &mut gone, |name, json| deleted_entry(name, json, &scope));
 
         if let Some(history) = &self.history {
-            let current: BTreeSet<String> =
-                seen.iter().map(|(archive, identity)| identity.sighting_name(&file_stem(archive))).collect();
-            let names = history
-                .sighting_names()
-                .map(|names| names.into_iter().filter(|name| !current.contains(name)).collect());
-            let is_relevant = |Sighting { path, view, archive }: &Sighting| {
-                // If the archive at a path has no result, any sighting there may be of that archive.
-                let is_undecided = existing.get(path).is_some_and(|archive| !seen.contains_key(archive));
-                scope.contains(path) && !is_undecided && *view == self.view(archive)
-            };
-            traces.extend(self.read_traces(&history.storage, names, &mut gone, |name, json| {
-                let file = StoredFile::Sighting(name.to_owned());
-                match serde_json::from_slice(json) {
-                    Ok(sighting) if is_relevant(&sighting) => {
-                        Evidence::Trace(Trace::new(sighting.path, sighting.archive, file))
-                    }
-                    Ok(_) => Evidence::Irrelevant,
-                    // A crash of the machine can leave a file without its content.
-                    Err(_) if json.iter().all(|byte| *byte == 0) => Evidence::Redundant(file),
-                    Err(_) => Evidence::Irrelevant,
-                }
-            }));
+            // If the archive at a path has no result, any sighting there may be of that archive.
+            let is_undecided = |path: &str| existing.get(path).is_some_and(|archive| !seen.contains_key(archive));
+            let is_relevant = |path: &str| scope.contains(path) && !is_undecided(path);
+            traces.extend(self.read_sightings(history, &seen, &is_relevant, &mut gone));
+            // A path without any history may be the new name of a known directory.
+            if traces.is_empty() && self.error.check(history.follow_moves(paths, &seen)) == Some(true) {
+                traces = self.read_sightings(history, &seen, &is_relevant, &mut gone);
+            }
         }
 
         let current = seen.into_iter().map(|(archive, identity)| Trace {
@@ -128,7 +116,10 @@ impl Results {
             record: Vec::new(),
             files: Vec::new(),
         });
-        let traces = without_repeats(current.collect(), traces, options, &mut gone.redundant);
+        let Distinct { traces, redundant, first_times } = distinct_backups(current.collect(), traces, options);
+        gone.redundant.extend(redundant);
+        let named = |(path, time): (String, Timestamp)| Some((existing.get(&path)?.name(), time));
+        gone.first_times = first_times.into_iter().filter_map(named).collect();
         gone.backups = mark_replaced(traces, &existing.keys().cloned().collect());
         for backup in &mut gone.backups {
             if let Some(typed) = scope.as_typed(&backup.trace.path) {
@@ -136,6 +127,31 @@ impl Results {
             }
         }
         gone
+    }
+
+    /// Reads the sightings at the relevant paths, except those of the archives that this run has `seen`.
+    fn read_sightings(
+        &self,
+        history: &History,
+        seen: &BTreeMap<ArchivePath, Identity>,
+        is_relevant: &(dyn Fn(&str) -> bool + Sync),
+        gone: &mut GoneBackups,
+    ) -> Vec<Trace> {
+        let current: BTreeSet<String> =
+            seen.iter().map(|(archive, identity)| identity.sighting_name(&file_stem(archive))).collect();
+        let names =
+            history.sighting_names().map(|names| names.into_iter().filter(|name| !current.contains(name)).collect());
+        self.read_traces(&history.storage, names, gone, |name, json| {
+            let file = StoredFile::Sighting(name.to_owned());
+            match serde_json::from_slice(json) {
+                Ok(Sighting { path, view, archive }) if is_relevant(&path) && view == self.view(&archive) => {
+                    Evidence::Trace(Trace::new(path, archive, file))
+                }
+                // A crash of the machine can leave a file without its content.
+                Err(_) if json.iter().all(|byte| *byte == 0) => Evidence::Redundant(file),
+                _ => Evidence::Irrelevant,
+            }
+        })
     }
 
     fn read_traces(

@@ -20,6 +20,7 @@ mod encoding;
 mod gone;
 mod history;
 mod inputs;
+mod moves;
 mod partition;
 mod storage;
 mod traces;

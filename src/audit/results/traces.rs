@@ -4,9 +4,9 @@
 //! within its series is not gone. A copy in another series, such as a mirror, is a backup of its own.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{BackupFile, date_in, rotation};
@@ -58,22 +58,32 @@ impl Trace {
         // The same content with another time is another run, unless the name shows that the file was touched or copied.
         let is_dated = |path: &str| date_in(base_name_str(path)).is_some();
         let was_touched = has_same_path && (is_dated(&self.path) || is_dated(parent_path_str(&self.path)));
-        let is_rotated_copy =
-            rotation(&self.path).is_some() && rotation(&other.path).is_none() && others.modified < own.modified;
-        own.modified == others.modified || was_touched || is_rotated_copy
+        own.modified == others.modified || was_touched || self.is_rotated_copy_of(other)
+    }
+
+    /// Whether this is named like `site.tgz.1`, and `other` was an earlier `site.tgz`. Both have the same content.
+    fn is_rotated_copy_of(&self, other: &Self) -> bool {
+        let is_later = other.identity.modified < self.identity.modified;
+        is_later && rotation(&self.path).is_some() && rotation(&other.path).is_none()
     }
 }
 
-/// Returns one trace for each backup that is not among the `current` ones. The files of the traces of current backups
-/// are added to `redundant`.
-pub(super) fn without_repeats(
-    current: Vec<Trace>,
-    mut traces: Vec<Trace>,
-    options: &AuditOptions,
-    redundant: &mut Vec<StoredFile>,
-) -> Vec<Trace> {
+/// The result of comparing all traces.
+#[derive(Default)]
+pub(super) struct Distinct {
+    /// One trace for each backup that is gone.
+    pub(super) traces: Vec<Trace>,
+    /// The files that only repeat what is known about an existing archive.
+    pub(super) redundant: Vec<StoredFile>,
+    /// The paths of existing archives that rotation has copied, each with the time of its original.
+    pub(super) first_times: Vec<(String, Timestamp)>,
+}
+
+/// Compares the `traces` with each other, and with those of the archives that exist.
+pub(super) fn distinct_backups(current: Vec<Trace>, mut traces: Vec<Trace>, options: &AuditOptions) -> Distinct {
+    let mut distinct = Distinct::default();
     if traces.is_empty() {
-        return traces;
+        return distinct;
     }
     // A trace can only repeat one that precedes it. The sort is stable, so an entry precedes its sighting.
     traces.sort_by_key(|trace| (!trace.identity.is_intact, rotation(&trace.path), Reverse(trace.identity.modified)));
@@ -96,7 +106,7 @@ pub(super) fn without_repeats(
             // An intact sighting stays until the archive has a sighting of its own that is as good.
             Some(position) if position < current_count => {
                 if kept[position].identity.is_intact || !trace.identity.is_intact {
-                    redundant.extend(trace.files);
+                    distinct.redundant.extend(trace.files);
                 }
             }
             Some(position) => kept[position].files.extend(trace.files),
@@ -106,7 +116,27 @@ pub(super) fn without_repeats(
             }
         }
     }
-    kept.split_off(current_count)
+
+    // A copy without its time is still the backup that it was copied from. If several originals have the same content,
+    // the copy with the lowest number has the newest one.
+    let mut copies: Vec<&Trace> =
+        kept[..current_count].iter().filter(|trace| rotation(&trace.path).is_some()).collect();
+    copies.sort_by_key(|copy| rotation(&copy.path));
+    let mut originals = BTreeSet::new();
+    for copy in copies {
+        let [_, content] = links(copy);
+        let is_original = |position: &usize| {
+            *position >= current_count && !originals.contains(position) && copy.is_rotated_copy_of(&kept[*position])
+        };
+        let candidates = positions.get(&content).into_iter().flatten().copied().filter(is_original);
+        let newest = candidates.filter_map(|position| Some((kept[position].identity.modified?, position))).max();
+        if let Some((time, position)) = newest {
+            originals.insert(position);
+            distinct.first_times.push((copy.path.clone(), time));
+        }
+    }
+    let gone = kept.into_iter().enumerate().skip(current_count).filter(|(position, _)| !originals.contains(position));
+    Distinct { traces: gone.map(|(_, trace)| trace).collect(), ..distinct }
 }
 
 /// What two traces must have in common to be of the same backup.

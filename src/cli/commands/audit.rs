@@ -95,6 +95,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     add_receipts(&mut records, &found.paths);
     let mut gone =
         results.as_ref().map(|results| results.gone_backups(&args.paths, &found, &auditing)).unwrap_or_default();
+    for record in &mut records {
+        record.modified = gone.first_times.get(&record.source).copied().or(record.modified);
+    }
     // The position in `gone` of each record that the results may forget, by its index.
     let mut forgettable = BTreeMap::new();
     if let Some(results) = &results {

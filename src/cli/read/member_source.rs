@@ -3,8 +3,9 @@
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::ops::ControlFlow;
 
-use veritar_core::{Entry, TextReader, decode_text, escaped};
-use veritar_io::ArchivePath;
+use veritar_core::{Entry, KnownSecrets, Limits, TextReader, decode_text, escaped, to_usize};
+use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
+use veritar_io::{ArchivePath, MemorySource};
 use veritar_report::is_json_listing;
 use veritar_verify::{
     Archive, Digests, Error, ListedOrigin, ListingError, ReadOptions, is_jsonl, is_other_listing,
@@ -18,8 +19,9 @@ use crate::cli::terminal::output;
 /// The number of bytes at the start of a file from which its kind is detected.
 const START_BYTES: u64 = 512;
 
-/// For JSON, this many bytes are needed, because the keys of a member can have any order.
-const JSON_START_BYTES: u64 = 64 << 10;
+/// For JSON, this many bytes are needed, because the keys of a member can have any order. They also hold a whole block
+/// of any compression.
+const JSON_START_BYTES: u64 = 1 << 20;
 
 /// The kind of a file, according to its first bytes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,12 +48,16 @@ impl<'a> MemberSource<'a> {
         let mut file = path.reader().map_err(unreadable)?;
         let mut start = Vec::new();
         file.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
-        if matches!(decode_text(&start).trim_ascii_start().first(), Some(b'{' | b'[')) {
+        if is_named_like_json(path) || matches!(decode_text(&start).trim_ascii_start().first(), Some(b'{' | b'[')) {
             file.by_ref().take(JSON_START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
         }
 
         let text = decode_text(&start);
-        let kind = if text.contains(&0) {
+        let kind = if is_compressed_listing(path, &start) {
+            return Err(CliError::Usage(format!(
+                "{path} is a compressed listing; decompress it first, or pipe it into veritar and give `-` in its place"
+            )));
+        } else if text.contains(&0) {
             SourceKind::Archive
         } else if is_other_listing(&text) || is_json_listing(&text) {
             return Err(CliError::Usage(format!(
@@ -61,8 +67,8 @@ impl<'a> MemberSource<'a> {
             SourceKind::Listing
         } else if is_reformatted_listing(&text) {
             return Err(CliError::Usage(format!(
-                "{path} is a listing whose members are not on one line each; convert it with `jq --compact-output`, so \
-                 that each line is one member"
+                "{path} is a listing whose members are not on one line each; convert it with `jq -c .`, or an array with \
+                 `jq -c '.[]'`"
             )));
         } else if text.trim_ascii_start().starts_with(b"{") {
             SourceKind::Json
@@ -108,6 +114,22 @@ impl<'a> MemberSource<'a> {
         self.content.take(max_bytes).read_to_end(&mut bytes).map_err(|error| input_error(self.path, error))?;
         Ok(bytes)
     }
+}
+
+fn is_named_like_json(path: &ArchivePath) -> bool {
+    path.file_name().is_some_and(|name| name.contains(".json"))
+}
+
+/// Whether a file that begins with `start` is a listing inside a layer. It would be taken for an archive of one file.
+/// Only files that are named like JSON are tested, because that needs a decoder.
+fn is_compressed_listing(path: &ArchivePath, start: &[u8]) -> bool {
+    if !is_named_like_json(path) {
+        return false;
+    }
+    let source = Box::new(MemorySource::new(start.to_vec()));
+    let opened = open_layers(source, &Limits::default(), &TrustPolicy::default(), &mut KnownSecrets::default(), 1);
+    let Ok(Unwrapped::Readable(mut stack)) = opened else { return false };
+    !stack.formats.is_empty() && stack.layer.peek(to_usize(START_BYTES)).is_ok_and(is_reformatted_listing)
 }
 
 fn input_error(path: &ArchivePath, error: io::Error) -> CliError {

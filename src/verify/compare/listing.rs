@@ -15,6 +15,9 @@ use crate::document::MemberLine;
 /// The maximum length of a line. This is ample, because the longest fields come from pax headers of up to 1 MiB.
 const MAX_LINE_BYTES: u64 = 16 << 20;
 
+/// The keys of the first member are looked for in this many bytes.
+const MAX_FIRST_MEMBER_BYTES: usize = 64 << 10;
+
 /// Why a listing could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ListingError {
@@ -54,6 +57,8 @@ pub fn is_jsonl(start: &[u8]) -> bool {
 /// Whether a file that begins with `start` has the members of a listing in another JSON layout, such as an array. Test
 /// [`is_jsonl`] first.
 pub fn is_reformatted_listing(start: &[u8]) -> bool {
+    // The first member is near the start, and a later one may just be quoted in some other data.
+    let start = start.get(..MAX_FIRST_MEMBER_BYTES).unwrap_or(start);
     let is_json = matches!(start.trim_ascii_start().first(), Some(b'[' | b'{'));
     let has = |key: &str| {
         let quoted = format!("\"{key}\"");

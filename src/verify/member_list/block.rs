@@ -19,7 +19,7 @@ const LEVEL: i32 = 1;
 /// The columns of a block, in the order in which they are stored.
 #[derive(Default)]
 pub(super) struct Columns<T> {
-    /// The path of each member, followed by a NUL.
+    /// The paths of the members.
     pub(super) names: T,
     /// The findings and directory listings, which few members have.
     pub(super) notes: T,

@@ -52,6 +52,7 @@ fn put_time(out: &mut Vec<u8>, time: Timestamp, previous: &mut Timestamp) {
 pub(super) struct Cursor<'a>(pub(super) &'a [u8]);
 
 impl<'a> Cursor<'a> {
+    #[inline]
     pub(super) fn number(&mut self) -> Option<u64> {
         let mut number = 0;
         for position in 0..MAX_NUMBER_BYTES {
@@ -69,11 +70,13 @@ impl<'a> Cursor<'a> {
         self.0.split_off(..length)
     }
 
+    #[inline]
     fn difference(&mut self) -> Option<i64> {
         let number = self.number()?;
         Some((number >> 1).cast_signed() ^ (number & 1).cast_signed().wrapping_neg())
     }
 
+    #[inline]
     fn time(&mut self, previous: &mut Timestamp) -> Option<Timestamp> {
         let seconds = previous.seconds.wrapping_add(self.difference()?);
         let nanoseconds = u32::try_from(i64::from(previous.nanoseconds).checked_add(self.difference()?)?).ok()?;
@@ -169,16 +172,16 @@ impl Previous<Vec<u8>> {
 }
 
 impl<'a> Previous<&'a [u8]> {
-    /// Decodes the member at `path`. Its attributes are put into `attributes` instead of the entry.
+    /// Decodes a member without its path. Its attributes are put into `attributes` instead of the entry.
+    #[inline]
     pub(super) fn decode(
         &mut self,
         input: &mut Cursor<'a>,
-        path: &'a [u8],
         attributes: &mut Vec<Attribute>,
     ) -> Option<(Entry<'a>, OtherTimes)> {
         let flags = input.number()?;
         let has = |flag: u64| flags & flag != 0;
-        let mut entry = Entry::new(path, *EntryKind::ALL.get(to_usize(flags & KIND_BITS))?);
+        let mut entry = Entry::new(b"", *EntryKind::ALL.get(to_usize(flags & KIND_BITS))?);
 
         entry.size = input.number()?;
         entry.mtime = input.time(&mut self.mtime)?;

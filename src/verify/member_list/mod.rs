@@ -3,7 +3,7 @@
 //! ```text
 //! walk ──► recorder ──► list ──► replay ──► members with their SHA-256, findings
 //! ```
-//! A *list* is a sequence of blocks and a summary, each of which begins with a tag. A block holds a few thousand
+//! A *list* is a sequence of blocks and a summary, each of which begins with a tag. A block holds up to 2,048
 //! members in four columns, which are compressed separately (`block.rs`). A search by name therefore only decodes the
 //! names, and the other columns of the blocks in which a name may match.
 //!
@@ -12,6 +12,7 @@
 mod block;
 mod fields;
 mod name_filter;
+mod names;
 mod recorder;
 mod recording_sink;
 mod replay;

@@ -12,11 +12,12 @@ use veritar_core::{Entry, Finding, OtherTimes};
 use super::block::{BLOCK_TAG, ColumnWriter, Columns, MAX_COLUMN_BYTES, SUMMARY_TAG};
 use super::fields::{Note, Previous};
 use super::summary::{MemberTally, StoredFinding, Summary};
-use super::{ListedFile, PendingList};
+use super::{ListedFile, PendingList, names};
 use crate::settle::{Settled, Unsettled};
 
-/// A block is full when it has this many members, or this many bytes.
-const BLOCK_MEMBERS: u64 = 8192;
+/// A block is full when it has this many members, or this many bytes. A search decodes the metadata of a whole block
+/// for one match, and smaller blocks compress less well.
+const BLOCK_MEMBERS: u64 = 2048;
 const FULL_BLOCK_BYTES: usize = 1 << 20;
 
 /// The recorder gives up if the blocks that it has not written need more memory.
@@ -41,6 +42,8 @@ pub(crate) struct MemberRecorder {
 struct Block {
     columns: Columns<Vec<u8>>,
     previous: Previous<Vec<u8>>,
+    /// The directory of the previous member.
+    directory: Vec<u8>,
     members: u64,
     /// The number of members with content whose digest has not arrived.
     missing_digests: u64,
@@ -93,8 +96,7 @@ impl MemberRecorder {
             return;
         }
         let block = &mut self.open;
-        block.columns.names.extend_from_slice(entry.path);
-        block.columns.names.push(0);
+        names::encode(entry.path, &mut block.directory, &mut block.columns.names);
         block.previous.encode(entry, std::mem::take(&mut self.times), &mut block.columns.fields);
         block.members = block.members.saturating_add(1);
         block.missing_digests = block.missing_digests.saturating_add(entry.content_bytes().is_some().into());

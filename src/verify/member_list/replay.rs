@@ -11,6 +11,7 @@ use zstd_safe::DCtx;
 
 use super::block::{BLOCK_TAG, Columns, SUMMARY_TAG, StoredColumn, malformed};
 use super::fields::{Cursor, Note, Previous};
+use super::names::Names;
 use super::summary::{MemberTally, StoredFinding, Summary};
 use super::{ListedFile, NameFilter};
 use crate::compare::Record;
@@ -136,8 +137,8 @@ fn read_blocks(
         }
 
         let (names, notes) = (stored.names.decode(&mut context)?, stored.notes.decode(&mut context)?);
-        let candidates = Candidates::new(names, filter);
-        if candidates.is_empty() && notes.is_empty() {
+        let candidates = Names::new(names, filter);
+        if !candidates.has_candidates() && notes.is_empty() {
             continue;
         }
         let (fields, digests) = (stored.fields.decode(&mut context)?, stored.digests.decode(&mut context)?);
@@ -157,11 +158,7 @@ fn read_summary(input: &mut dyn Read, context: &mut DCtx<'_>) -> io::Result<(Mem
 }
 
 /// Passes on the candidates, and the members with notes. Returns `None` if the block is malformed.
-fn replay_block(
-    columns: &Columns<&[u8]>,
-    mut candidates: Candidates<'_>,
-    receive: Receive<'_>,
-) -> Option<ControlFlow<()>> {
+fn replay_block(columns: &Columns<&[u8]>, mut names: Names<'_>, receive: Receive<'_>) -> Option<ControlFlow<()>> {
     let mut all_notes = Vec::new();
     let mut encoded_notes = Cursor(columns.notes);
     while !encoded_notes.0.is_empty() {
@@ -171,57 +168,24 @@ fn replay_block(
     let (mut later_notes, mut fields) = (all_notes.as_slice(), Cursor(columns.fields));
     let mut later_digests = columns.digests.as_chunks::<32>().0.iter();
     let (mut previous, mut attributes) = (Previous::<&[u8]>::default(), Vec::new());
-    let mut start = 0;
-    for (position, end) in (0_u64..).zip(memchr::memchr_iter(0, columns.names)) {
-        if candidates.is_empty() && later_notes.is_empty() {
-            break;
-        }
-        let path = columns.names.get(start..end)?;
-        start = end.checked_add(1)?;
-        let (entry, times) = previous.decode(&mut fields, path, &mut attributes)?;
+    let mut path = Vec::new();
+    for position in 0_u64.. {
+        let is_needed = names.has_candidates() || !later_notes.is_empty();
+        let Some(name) = names.next().filter(|_| is_needed) else { break };
+        let (entry, times) = previous.decode(&mut fields, &mut attributes)?;
         let sha256 = if entry.content_bytes().is_some() { Some(later_digests.next()?) } else { None };
         let note_count = later_notes.iter().take_while(|(member, _)| *member == position).count();
         let notes = later_notes.split_off(..note_count)?;
 
-        if candidates.take(path, end) || !notes.is_empty() {
+        if name.is_candidate || !notes.is_empty() {
+            name.write_to(&mut path);
             let digests = sha256.map(|sha256| Digests { sha256: Some(*sha256), ..Digests::default() });
-            let member = StoredMember { entry: Entry { attributes: &attributes, ..entry }, times, digests, notes };
+            let member =
+                StoredMember { entry: Entry { path: &path, attributes: &attributes, ..entry }, times, digests, notes };
             if receive(&member).is_break() {
                 return Some(ControlFlow::Break(()));
             }
         }
     }
     Some(ControlFlow::Continue(()))
-}
-
-/// Finds the names of a block that a filter does not rule out.
-struct Candidates<'a> {
-    names: &'a [u8],
-    filter: Option<&'a NameFilter>,
-    /// The offset at which the filter matches next.
-    next: Option<usize>,
-    /// Whether any name is not ASCII. Such a name is always a candidate, because normalising its Unicode changes it.
-    has_other_characters: bool,
-}
-
-impl<'a> Candidates<'a> {
-    fn new(names: &'a [u8], filter: Option<&'a NameFilter>) -> Self {
-        let next = filter.and_then(|filter| filter.next_candidate(names, 0));
-        Self { names, filter, next, has_other_characters: !names.is_ascii() }
-    }
-
-    /// Whether no further name is a candidate.
-    fn is_empty(&self) -> bool {
-        self.filter.is_some() && self.next.is_none() && !self.has_other_characters
-    }
-
-    /// Returns whether the next name, which ends at the offset `end`, is a candidate.
-    fn take(&mut self, name: &[u8], end: usize) -> bool {
-        let Some(filter) = self.filter else { return true };
-        let is_found = self.next.is_some_and(|next| next < end);
-        if is_found {
-            self.next = filter.next_candidate(self.names, end);
-        }
-        is_found || (self.has_other_characters && !name.is_ascii())
-    }
 }

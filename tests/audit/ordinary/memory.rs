@@ -42,6 +42,7 @@ fn reused_names_give_the_findings_of_dated_names() {
         ("pack DAY b/site.tgz", "--hash none"),
         ("mv b/site.tgz.1 b/site.tgz.2 || true; mv b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
         ("mv b/site.tgz b/site.1.tgz || true; pack DAY b/site.tgz", ""),
+        ("cp b/site.tgz.1 b/site.tgz.2 || true; cp b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
         ("rm -rf b/daily.1; mv b/daily.0 b/daily.1 || true; mkdir b/daily.0; pack DAY b/daily.0/site.tgz", ""),
     ] {
         let shell = site();
@@ -155,4 +156,19 @@ fn a_collapsed_size_is_not_forgotten() {
         assert_eq!(audit(&shell, 75, "b --results r"), (1, vec![vec!["audit/newest-shrunk".to_owned()]]));
         shell.ok("ls b/* | head -n -1 | xargs rm -f");
     }
+}
+
+#[test]
+fn the_history_follows_a_directory_but_not_a_copy() {
+    let shell = site();
+    for day in 0..2 {
+        shell.ok(&format!("{JOB} pack {day} b/site.tgz; rm -f site/crm.sql"));
+        audit(&shell, day, "b --results r");
+    }
+    for (change, exit) in [("cp -a b new", 0), ("ln -s b new", 1), ("mv b new", 1)] {
+        shell.ok(&format!("rm -rf new copy; cp -a r copy; {change}"));
+        assert_eq!(audit(&shell, 1, "new --results copy").0, exit, "{change}");
+    }
+    shell.ok(&format!("{JOB} pack 2 new/site.tgz"));
+    assert_eq!(audit(&shell, 2, "new --results copy").0, 1);
 }
