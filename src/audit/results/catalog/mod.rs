@@ -219,8 +219,11 @@ impl CatalogEntry {
     }
 
     fn remove(&self, suffix: &str) {
-        let catalog = &self.0.catalog;
-        catalog.error.check(catalog.storage.remove(&self.name(suffix)));
+        let (catalog, name) = (&self.0.catalog, self.name(suffix));
+        // A bucket may forbid deletions, which is only worth a warning if there is something to delete.
+        if !matches!(catalog.storage.open_file(&name), Ok(None)) {
+            catalog.error.check(catalog.storage.remove(&name));
+        }
     }
 
     /// Returns the header and the decrypted body of a file, if it is intact and applies to the archive as it is now.

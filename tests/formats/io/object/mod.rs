@@ -81,10 +81,10 @@ fn runs_share_an_audit_through_a_store() {
         requests.retain(|request| !request.ends_with(".expect"));
         assert_eq!(before - requests.len(), count);
         let each = if expected > 0 { 3 } else { 1 };
-        // The history and the catalog get up to two files each.
+        // The history and the catalog get up to two files each. A key or a failed archive adds a few requests.
         let before = requests.len();
         requests.retain(|request| !request.contains("/.history/") && !request.contains("/.catalog/"));
-        assert!(before - requests.len() <= 4 * expected, "{before} requests");
+        assert!(before - requests.len() <= 5 * expected, "{before} requests");
         assert_eq!(requests.iter().filter(|request| request.contains("SHA256SUMS")).count(), 1, "{requests:#?}");
         assert_eq!(requests.len(), 1 + each * count, "{requests:#?}");
     }
@@ -94,7 +94,10 @@ fn runs_share_an_audit_through_a_store() {
     let (code, found, error) = run(&server, &proxy.address, &[&find[..], &results].concat());
     let (expected_code, expected, _) = run(&server, &server.address, &find);
     assert_eq!((code, found), (expected_code, expected), "{error}");
-    assert!(!proxy.requests().iter().any(|request| request.ends_with("/swarm.tgz")), "{error}");
+    // Only swarm.tgz has no list, because it has failed the comparison with its record.
+    let is_archive =
+        |request: &&String| request.contains("/good/") && !request.ends_with(".expect") && !request.ends_with("SUMS");
+    assert!(proxy.requests().iter().filter(is_archive).all(|request| request.ends_with("/swarm.tgz")), "{error}");
     // A new record can change the verdict on an archive.
     client.run(&server.environment, Task::WriteRecord, "s3://backups/corpus/good/swarm.tgz.sha256");
     let (code, changed) = report(&[&results[..], &["--merge"]].concat());
