@@ -3,13 +3,13 @@
 //! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
 //! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
-use veritar_history::Census;
 use veritar_history::document::{ArchiveRecord, Unverified};
 
 use crate::alarms::is_alarming_in_cluster;
 use crate::cluster::BackupSet;
 use crate::cluster::Cluster;
 use crate::cluster::check_cluster;
+use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::ordinary::{AllSeries, SeriesAudit};
 use crate::readiness::Readiness;
@@ -72,18 +72,15 @@ impl Audit {
 
 /// Audits the clusters and the other series of backups that `records` describe.
 pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
-    audit_with(records, options, &|index| records.get(index)?.facts.as_ref()?.census.as_deref().cloned())
+    audit_with(records, options, &records)
 }
 
-/// Like [`audit`], for summaries of records. `censuses` returns the census for the index of a record.
-pub fn audit_with(
-    records: &[ArchiveRecord],
-    options: &AuditOptions,
-    censuses: &dyn Fn(usize) -> Option<Census>,
-) -> Audit {
-    let all_series = AllSeries::new(records, options);
+/// Like [`audit`], for summaries of records.
+pub fn audit_with(records: &[ArchiveRecord], options: &AuditOptions, details: &dyn Details) -> Audit {
+    let censuses = &|index| details.census(index);
+    let all_series = AllSeries::new(records, options, censuses);
     let (mut clusters, mut unassigned) = crate::cluster::clusters(records, options, all_series.not_clusters());
-    let series = all_series.audit(!clusters.is_empty(), censuses);
+    let series = all_series.audit(!clusters.is_empty(), details);
 
     if !options.clusters.is_empty() {
         clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));

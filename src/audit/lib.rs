@@ -48,7 +48,7 @@
 //! # Design
 //!
 //! - A series is only ready with evidence that its newest backup is intact, recent and of the usual size
-//!   (`ordinary/checks.rs`). It never stands in for a cluster that an option, a receipt or a file name announces.
+//!   (`ordinary/checks`). It never stands in for a cluster that an option, a receipt or a file name announces.
 //! - Archives are verified in the same way for clusters and series, because nobody knows in advance what a directory
 //!   holds. An archive that lacks only rules is therefore inconclusive in its record, and the audit accepts it later.
 //! - Several runs can share an audit without talking to each other. A run writes a file to a shared directory before it
@@ -60,6 +60,7 @@
 mod alarms;
 mod assessment;
 mod cluster;
+mod details;
 mod error;
 mod freshness;
 mod losses;
@@ -78,10 +79,11 @@ mod results;
 
 pub use assessment::{Audit, audit, audit_with};
 pub use cluster::BackupSet;
+pub use details::{Details, ReceiveFile};
 pub use error::AuditError;
 pub use freshness::Freshness;
 pub use options::{AuditOptions, SeriesOptions, SkippedFile};
-pub use ordinary::{Series, SeriesAudit, dispensable_records, include_replaced_archives};
+pub use ordinary::{COMPARED_BACKUPS, Series, SeriesAudit, dispensable_records, include_replaced_archives};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::{PartKind, is_named_like_cluster_backup};
 pub use readiness::Readiness;

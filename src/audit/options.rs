@@ -82,6 +82,10 @@ pub struct SeriesOptions {
     pub ignored: Vec<String>,
     /// The names of the series that are not the backups of a cluster, although their file names suggest that.
     pub not_clusters: Vec<String>,
+    /// The names of the series whose archives may be increments, although nothing in them says so.
+    pub incremental: Vec<String>,
+    /// The names of the series and archives that are full backups, although their names or content suggest otherwise.
+    pub full: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub skipped: Vec<SkippedFile>,
     /// The files that the user has excluded. They still exist, so no skipped file has replaced them.

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use veritar_core::code::Severity;
 use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
-use veritar_history::{Census, Facts};
+use veritar_history::{Census, Essentials, Facts};
 
 use crate::assessment::Audit;
 use crate::ordinary::Series;
@@ -123,12 +123,21 @@ impl PackedRecords {
 
     /// Returns the census in the record at `index`.
     pub fn census(&self, index: usize) -> Option<Census> {
+        self.facts(index)?.census.map(|census| *census)
+    }
+
+    /// Returns the essential files in the record at `index`.
+    pub fn essentials(&self, index: usize) -> Option<Essentials> {
+        self.facts(index)?.profile.map(|profile| profile.essentials)
+    }
+
+    fn facts(&self, index: usize) -> Option<Facts> {
         #[derive(Deserialize)]
         struct OnlyFacts {
             facts: Facts,
         }
         let OnlyFacts { facts } = self.unpack(self.listed.get(index)?).ok()?;
-        facts.census.map(|census| *census)
+        Some(facts)
     }
 
     fn unpack<T: DeserializeOwned>(&self, packed: &PackedRecord) -> io::Result<T> {
@@ -169,7 +178,10 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
-    record.facts.iter_mut().for_each(|facts| facts.census = None);
+    if let Some(facts) = &mut record.facts {
+        facts.census = None;
+        facts.profile.iter_mut().for_each(|profile| profile.essentials = Essentials::default());
+    }
     let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });
     let mut findings = essential_findings(record.findings);
     findings.shrink_to_fit();
@@ -187,9 +199,7 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
         facts,
         findings,
         rules,
-        digests: BTreeMap::new(),
         compared: Vec::new(),
-        content: None,
         layers,
         databases: Vec::new(),
         secrets: None,

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::area::Area;
+use crate::urgency::Urgency;
 
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
@@ -96,7 +97,10 @@ pub fn find(id: &str) -> Option<&'static Code> {
 /// Defines a static for each code, and the list [`ALL`]. The three texts of a code are its title, its reason and its
 /// remedy, and all of them are shown to users.
 macro_rules! codes {
-    ($($name:ident = $id:literal, $severity:ident, $on_error:ident, $title:literal, $why:literal, $fix:literal;)+) => {
+    ($(
+        $name:ident = $id:literal, $severity:ident $(($urgency:ident))?, $on_error:ident,
+        $title:literal, $why:literal, $fix:literal;
+    )+) => {
         $(
             #[doc = $title]
             pub static $name: Code = Code {
@@ -108,7 +112,14 @@ macro_rules! codes {
                 fix: $fix,
             };
             const _: () = assert!(!matches!(Area::of_id($id), Area::Unknown), concat!("add an `Area` for ", $id));
+            const _: () = {
+                let urgency: &[Urgency] = &[$(Urgency::$urgency)?];
+                let is_warning = matches!(Severity::$severity, Severity::Warning);
+                assert!(!is_warning || !urgency.is_empty(), concat!("add an `Urgency` for ", $id));
+            };
         )+
+
+        pub(crate) static URGENCIES: &[(&str, Urgency)] = &[$($(($id, Urgency::$urgency),)?)+];
 
         /// All codes, in the order of the catalogue.
         pub static ALL: &[&Code] = &[$(&$name,)+];
@@ -137,15 +148,15 @@ codes! {
         "file differs from its recorded digest or size",
         "The file was damaged or changed after its digest was recorded, or the digest belongs to another file.",
         "Get another copy. If the backup was replaced on purpose, record its new digest.";
-    SOURCE_NOT_COMPARED = "source/not-compared", Warning, Inconclusive,
+    SOURCE_NOT_COMPARED = "source/not-compared", Warning(Routine), Inconclusive,
         "recorded digest cannot be read",
         "The receipt or checksum file next to the archive is damaged or unreadable. veritar therefore cannot tell whether the archive has changed.",
         "Check the permissions and the content of the receipt or checksum file. If it is damaged, create it again.";
-    SOURCE_REPAIRABLE = "source/repairable", Warning, Inconclusive,
+    SOURCE_REPAIRABLE = "source/repairable", Warning(Routine), Inconclusive,
         "PAR2 files can repair the archive",
         "The archive is damaged, but the PAR2 files next to it have enough recovery data to rebuild the original archive. Each damaged block of the archive needs one recovery block.",
         "Run `veritar repair ARCHIVE --to FILE`. Keep the damaged archive and the PAR2 files until the new file has passed `veritar verify`.";
-    SOURCE_NOT_REPAIRABLE = "source/not-repairable", Warning, Inconclusive,
+    SOURCE_NOT_REPAIRABLE = "source/not-repairable", Warning(Routine), Inconclusive,
         "PAR2 files cannot repair the archive",
         "The PAR2 files may have too little recovery data for this much damage, or they may be damaged themselves. They may also belong to an earlier backup, or have been created when the archive was already damaged.",
         "Get another copy of the archive or the PAR2 files. If there is none, salvage what is readable with `veritar repair ARCHIVE --to FILE`.";
@@ -305,7 +316,7 @@ codes! {
         "trailing data after the compressed data",
         "Something was appended to the file, or a transfer wrote extra bytes at its end. Some programs ignore the extra data, and others reject the file.",
         "Keep the file unchanged, because the extra data may be another backup. Find out what wrote that data. To copy everything that is readable into a new file, run `veritar repair ARCHIVE --to FILE`.";
-    COMPRESSED_ZEROS = "compressed/zeros", Warning, Fail,
+    COMPRESSED_ZEROS = "compressed/zeros", Warning(Loss), Fail,
         "long run of zeros between or after compressed streams",
         "A crash or a full disk may have left these zeros in place of compressed data. Decompressors take the zeros for padding, and skip them. Real padding only fills up the last block on a tape or disk, and so ends at a block boundary. These zeros do not fit that pattern.",
         "Compare the file with another copy, or check that the content is complete.";
@@ -321,7 +332,7 @@ codes! {
         "skippable frame in the compressed data",
         "A skippable frame is a block of extra data that decompressors ignore. Some programs store an index there, so that they can decompress in parallel, or start in the middle of the file.",
         "No action is needed.";
-    COMPRESSED_NO_CHECK = "compressed/no-check", Warning, Fail,
+    COMPRESSED_NO_CHECK = "compressed/no-check", Warning(Routine), Fail,
         "compressed data has no checksum",
         "If a byte of the file changes, the decompressor can produce wrong data without reporting an error. In some formats, the decompressor does not notice truncation either.",
         "Compress with a checksum (`zstd --check`, `xz --check=crc64`, or `lz4` without `-l`), or keep a digest of the file elsewhere. The old program `compress` cannot write a checksum.";
@@ -375,7 +386,7 @@ codes! {
         "first partial chunk is shorter than 512 bytes",
         "OpenPGP can store long data as a series of chunks, and the standard requires at least 512 bytes in the first chunk. Before March 2020, programs written in Go produced shorter first chunks. gpg accepts these files, but some libraries reject them.",
         "No action is needed if you restore with gpg or with the product itself.";
-    OPENPGP_WEAK_S2K = "openpgp/weak-s2k", Warning, Fail,
+    OPENPGP_WEAK_S2K = "openpgp/weak-s2k", Warning(Routine), Fail,
         "weak key derivation",
         "The encryption key was computed from the passphrase with a method that takes very little time. An attacker who has the file can therefore try many passphrases per second, and will soon guess a short one.",
         "Use a long random passphrase, or encrypt the backup again with gpg's defaults.";
@@ -399,7 +410,7 @@ codes! {
         "signature matches, but cannot be trusted",
         "The finding's message gives the reason. For example, the key had already expired or been revoked when the content was signed. Or the signature uses an algorithm that allows forgery. Or the signature was made in text mode, so someone could change line endings without invalidating it.",
         "Contact the signer. If your copy of the signer's certificate is old, get the current certificate.";
-    OPENPGP_SIGNATURE_UNKNOWN = "openpgp/signature-unknown", Warning, Fail,
+    OPENPGP_SIGNATURE_UNKNOWN = "openpgp/signature-unknown", Warning(Routine), Fail,
         "signed by an unknown certificate",
         "The content is signed, but the signing key is in none of the certificates that you gave with `--certificate`.",
         "Find out who the signer is. If you trust them, add their certificate with `--certificate`.";
@@ -424,7 +435,7 @@ codes! {
         "ASCII armor is the text form of an OpenPGP message. The standard allows armor without a checksum. gpg 2.2 decodes all of the content, but may still exit with an error.",
         "If gpg exits with an error, insert a line with a single `=` before the END line. No other action is needed.";
 
-    OPENPGP_LEADING = "openpgp/leading-text", Warning, Fail,
+    OPENPGP_LEADING = "openpgp/leading-text", Warning(Routine), Fail,
         "text before the armored message",
         "The file has other text before the BEGIN line of the OpenPGP message. That text may be the error output of the backup command. gpg skips the text without a warning.",
         "Read the text that the finding quotes. Then run the backup again, and keep standard error out of the archive.";
@@ -476,11 +487,11 @@ codes! {
         "invalid member header",
         "The checksum in this header is wrong. Either the header was changed, or bytes were added or removed earlier in the archive. Without a valid header, programs cannot tell where the next member starts.",
         "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
-    TAR_END_MISSING = "tar/end-marker-missing", Warning, Fail,
+    TAR_END_MISSING = "tar/end-marker-missing", Warning(Routine), Fail,
         "no end-of-archive marker",
         "A complete tar archive ends with two blocks of zeros, the end-of-archive marker. This archive has no marker, so it may be truncated exactly between two members. tar programs do not report this kind of truncation. One possible cause is a file of 8 GiB or more. The ustar format cannot store a file of that size, so a backup in this format may stop there. `tar --format=posix` has no limit on the file size.",
         "Check that the archive has all the files you expect. If in doubt, run the backup again and read its error output.";
-    TAR_END_SHORT = "tar/end-marker-short", Warning, Fail,
+    TAR_END_SHORT = "tar/end-marker-short", Warning(Routine), Fail,
         "end-of-archive marker has one zero block instead of two",
         "The archive may be truncated inside its end-of-archive marker. The marker comes after the last member, so all members may still be there.",
         "Compare the size of this file with the size of the archive that it was copied from.";
@@ -496,11 +507,11 @@ codes! {
         "index after the end-of-archive marker",
         "The compressor pixz appends an index so that it can extract one member without reading the others. tar programs ignore the index.",
         "No action is needed.";
-    TAR_TRAILING = "tar/trailing-data", Warning, Fail,
+    TAR_TRAILING = "tar/trailing-data", Warning(Routine), Fail,
         "trailing data after the end-of-archive marker",
         "tar programs ignore data after the marker. However, this data may be the rest of a member whose header was lost.",
         "Keep the file unchanged, and search it for more members with `veritar list --salvage`. Find out what wrote the extra data.";
-    TAR_LONG_PADDING = "tar/long-padding", Warning, Fail,
+    TAR_LONG_PADDING = "tar/long-padding", Warning(Loss), Fail,
         "unusually long padding after the end-of-archive marker",
         "The zeros may be harmless padding that fills up a very large tape block. However, a crash or a full disk can also leave zeros in place of the last members.",
         "Check the members with `veritar list`. If any are missing, get another copy.";
@@ -508,11 +519,11 @@ codes! {
         "many zeros after the end-of-archive marker",
         "The last members may be lost. After a crash or on a full disk, a file can have its full size, but contain zeros in place of these members. tar programs take the zeros for the end of the archive. However, the zeros may also be harmless, because a raw copy of a tape or disk can end in zeros.",
         "Check the members with `veritar list`. If any are missing, get another copy. If all members are there, verify the archive without the zeros: `head -c OFFSET FILE | veritar verify -`.";
-    TAR_PARTIAL_BLOCK = "tar/partial-block", Warning, Fail,
+    TAR_PARTIAL_BLOCK = "tar/partial-block", Warning(Routine), Fail,
         "data after the end-of-archive marker does not end at a 512-byte boundary",
         "tar programs write only full blocks of 512 bytes, so bytes were lost or added later. The affected bytes may belong to the content of a member. tar programs do not notice changes to content.",
         "Copy the file again in binary mode, and compare its size and checksum with those of the original.";
-    TAR_PADDING = "tar/padding", Warning, Fail,
+    TAR_PADDING = "tar/padding", Warning(Routine), Fail,
         "padding after a member is not zero",
         "tar fills up the last 512-byte block of each member with padding, which normally consists of zeros. Some old programs use leftover bytes from memory instead. Because tar programs ignore the padding, someone could also have hidden data there.",
         "If you know that the program that wrote the archive pads with leftover bytes, no action is needed.";
@@ -520,11 +531,11 @@ codes! {
         "malformed pax extended header",
         "A pax extended header gives details of the next member as keys and values, such as a long path. Programs interpret this malformed header in different ways, and may even disagree on where the next member begins.",
         "Create the archive again with a different program.";
-    TAR_PAX_DUPLICATE = "tar/pax-duplicate", Warning, Fail,
+    TAR_PAX_DUPLICATE = "tar/pax-duplicate", Warning(Routine), Fail,
         "duplicate key in a pax extended header",
         "A pax extended header gives details of the next member as keys and values, such as a long path. This header has several values for one key. The standard says that the last value applies, but some programs use the first.",
         "Create the archive again with a different program.";
-    TAR_PAX_DELETES = "tar/pax-empty-value", Warning, Fail,
+    TAR_PAX_DELETES = "tar/pax-empty-value", Warning(Routine), Fail,
         "empty value in a pax extended header",
         "A pax extended header gives details of the next member as keys and values, such as a long path. The standard says that an empty value cancels an earlier value of the same key. Some programs do not follow this rule.",
         "Create the archive again with a different program.";
@@ -532,7 +543,7 @@ codes! {
         "global pax header sets a path, link target, size or sparse map",
         "A global pax header holds values for all following members, but this value makes sense for only one member. Some programs apply the value to every member, and others ignore it.",
         "Create the archive again with a different program.";
-    TAR_PAX_SIZE = "tar/pax-size", Warning, Fail,
+    TAR_PAX_SIZE = "tar/pax-size", Warning(Routine), Fail,
         "pax header and member header give different sizes",
         "Programs use the size of a member to find the next header. A program that uses the wrong size mistakes file content for headers. An attacker can use this to hide one archive inside another.",
         "Create the archive again with a different program.";
@@ -572,11 +583,11 @@ codes! {
         "link, device or pipe with a size",
         "A link, device or pipe normally has no content, and a size of zero. Some programs expect content of the stated size after the header, and others do not. They therefore disagree on where the next member begins.",
         "Create the archive again with a different program.";
-    TAR_DIRECTORY_WITH_SIZE = "tar/directory-with-size", Warning, Fail,
+    TAR_DIRECTORY_WITH_SIZE = "tar/directory-with-size", Warning(Routine), Fail,
         "directory with a size",
         "A directory has no content in a tar archive, so its size is normally zero. Old programs store the size that the directory has on disk instead. When they read such a header, some programs expect content after it, and others do not.",
         "Check the members with `veritar list`. If the list looks wrong, create the archive again.";
-    TAR_SLASH_FILE = "tar/slash-file", Warning, Fail,
+    TAR_SLASH_FILE = "tar/slash-file", Warning(Routine), Fail,
         "regular file with a trailing slash in its name",
         "In old tar formats, a trailing slash marks a directory. Programs therefore disagree on whether this member is a file or a directory.",
         "Create the archive again with a different program.";
@@ -588,7 +599,7 @@ codes! {
         "member without a name",
         "Programs skip the member, stop, or invent a name for it.",
         "Create the archive again with a different program.";
-    TAR_PREFIX = "tar/prefix", Warning, Fail,
+    TAR_PREFIX = "tar/prefix", Warning(Routine), Fail,
         "header has a path prefix, but is not marked as ustar",
         "The ustar format can store the start of a long path in a separate field, the prefix. This header fills that field, although it is not marked as a standard ustar header. Some programs use the prefix anyway and others ignore it, so the restored name depends on the program.",
         "Create the archive again with a different program.";
@@ -608,7 +619,7 @@ codes! {
         "tar programs disagree about the members or their content",
         "The files that a restore produces may differ from the files that veritar verified. An attacker can build an archive in this way, to hide members from one program and show them to another.",
         "Do not restore this archive. Find out which program wrote it, and create the archive again with a different program.";
-    TAR_CHARSET = "tar/charset", Warning, Fail,
+    TAR_CHARSET = "tar/charset", Warning(Routine), Fail,
         "name in a pax header is not UTF-8",
         "The standard requires UTF-8. Some programs reject the member, and others restore it under a different name.",
         "Check the member's name after the restore.";
@@ -620,7 +631,7 @@ codes! {
         "vendor-specific member type (typeflag)",
         "This type of member is a vendor's own extension of the tar format. Programs that do not know the type skip the member, or extract its content as a regular file.",
         "If you need this member, restore the archive on that vendor's system.";
-    TAR_INCREMENTAL = "tar/incremental", Warning, Fail,
+    TAR_INCREMENTAL = "tar/incremental", Warning(Routine), Fail,
         "archive is part of an incremental backup",
         "An incremental archive contains only the files that changed since an earlier backup. This archive alone therefore restores only part of the data.",
         "Verify and keep the last full backup and all incremental archives since then.";
@@ -628,7 +639,7 @@ codes! {
         "members have an access time instead of a path prefix",
         "In an incremental backup, GNU tar stores each member's access time in a header field that other programs use for the start of the path. Python therefore mistakes the time for a directory name. BusyBox stops extracting when it reaches the first directory.",
         "Extract the archive with GNU tar or bsdtar.";
-    TAR_RECOVERED = "tar/recovered", Warning, Fail,
+    TAR_RECOVERED = "tar/recovered", Warning(Routine), Fail,
         "members were recovered after damage",
         "veritar skipped a damaged part of the archive, and found these members after it. Their headers are valid, but members in the damaged part may be lost.",
         "Extract what you need, but do not rely on this archive as a backup.";
@@ -644,7 +655,7 @@ codes! {
         "archive is empty",
         "The file is a valid archive, but contains only its end marker. It restores nothing.",
         "Run the backup again and check its error output.";
-    TAR_NO_FILES = "tar/no-files", Warning, Fail,
+    TAR_NO_FILES = "tar/no-files", Warning(Routine), Fail,
         "archive holds nothing to restore",
         "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. This finding can also be an error. For example, a tar that contains only empty directories fails, even with `--allow-unknown`. The same tar passes with a warning if you use `--rules none` to check only for damage.",
         "Check what was backed up, and run the backup again.";
@@ -666,7 +677,7 @@ codes! {
         "cpio member may be incomplete",
         "The damage next to this member may have changed or removed some of its content.",
         "Get another copy of this member, for example from the original system. Compare the digests of the two copies to see whether the member is intact.";
-    CPIO_RECOVERED = "cpio/recovered", Warning, Fail,
+    CPIO_RECOVERED = "cpio/recovered", Warning(Routine), Fail,
         "cpio members were recovered after damage",
         "veritar skipped a damaged part of the archive, and found these members after it. Their headers are valid, but members in the damaged part may be lost.",
         "Extract what you need, but do not rely on this archive as a backup.";
@@ -678,11 +689,11 @@ codes! {
         "another cpio archive follows",
         "The file contains several cpio archives in a row. veritar reads all of them, but cpio programs extract only the first. Several archives are normal in an initramfs (a Linux boot image), because Linux reads all of them too. A file in the cpio variant `binary` or `odc` cannot be an initramfs. It will probably be restored with a cpio program, which misses the later archives. For these two variants, the finding is therefore a warning.",
         "If the file is an initramfs, no action is needed. If it is not, split it at the reported offset, and extract each part separately.";
-    CPIO_ZEROS = "cpio/zeros", Warning, Fail,
+    CPIO_ZEROS = "cpio/zeros", Warning(Loss), Fail,
         "long run of zeros between or after cpio archives",
         "A crash or a full disk may have left these zeros in place of an archive. Programs take the zeros for padding, and skip them. Real padding only fills up the last block on a tape or disk, and so ends at a block boundary. These zeros do not fit that pattern.",
         "Compare the file with another copy, or check that no members are missing.";
-    CPIO_TRAILING = "cpio/trailing-data", Warning, Inconclusive,
+    CPIO_TRAILING = "cpio/trailing-data", Warning(Routine), Inconclusive,
         "trailing data after a cpio archive",
         "Less than 32 KiB of trailing data may be harmless, because old programs fill up the last block of an archive with leftover bytes. Trailing data of 32 KiB or more may be another archive, which veritar has not checked. In that case, the finding is an error.",
         "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
@@ -712,7 +723,7 @@ codes! {
         "a zip member is encrypted, or uses an unsupported method",
         "The content of this member was not checked. veritar reads the methods stored, deflate, Deflate64, bzip2, zstd and xz.",
         "Extract the file with `7zz x`, and verify the resulting directory.";
-    ZIP_EXTRA_DATA = "zip/extra-data", Warning, Fail,
+    ZIP_EXTRA_DATA = "zip/extra-data", Warning(Routine), Fail,
         "zip file has data that belongs to no member",
         "A self-extracting archive begins with a program. Otherwise, the data may be a message that was mixed into the file, or the remains of an earlier file.",
         "Check the command that wrote the file.";
@@ -730,11 +741,11 @@ codes! {
         "volume is missing or in the wrong order",
         "A volume does not continue where the previous one ended, so the remaining members were not read.",
         "Give all volumes in the correct order. If a volume is lost, run `veritar list` separately on the volumes that follow it.";
-    VOLUME_STALE_HEADER = "volume/stale-header", Warning, Fail,
+    VOLUME_STALE_HEADER = "volume/stale-header", Warning(Routine), Fail,
         "volume header refers to an earlier position in the archive",
         "The header of a volume says at which position the archive continues. This volume has the right number, but its header repeats an earlier position. GNU tar sometimes writes this wrong position, mostly in the pax format. During a restore, GNU tar then rejects the volume that it wrote itself.",
         "Extract the archive with `veritar extract FIRST --to DIRECTORY --volumes NEXT…`.";
-    VOLUME_DOUBTFUL = "volume/doubtful", Warning, Fail,
+    VOLUME_DOUBTFUL = "volume/doubtful", Warning(Routine), Fail,
         "files may not be consecutive parts of one archive",
         "Parts written by `split` have no headers that show their order. If the archive has no checksums either, veritar may not notice that the parts are in the wrong order.",
         "Give all parts of one archive in the correct order. Delete parts that are left over from an earlier backup.";
@@ -744,7 +755,7 @@ codes! {
         "path leads out of the extraction directory",
         "An archive with absolute paths or `..` can overwrite files anywhere on the system.",
         "Do not extract the archive as root. Create it again with relative paths.";
-    ENTRY_DUPLICATE = "entry/duplicate", Warning, Fail,
+    ENTRY_DUPLICATE = "entry/duplicate", Warning(Routine), Fail,
         "duplicate member",
         "Several members have the same name. A restore keeps the last one, but a program that searches for the name may read the first one.",
         "Find out which of the members you need, or run the backup again.";
@@ -752,15 +763,15 @@ codes! {
         "member is written through a link to a path outside the extraction directory",
         "The member's path looks harmless, but passes through a link that leads out of the extraction directory. A program that follows the link will overwrite a file outside that directory, or change the mode and owner of that file.",
         "Do not extract the archive with a program that follows links, especially as root. Find out who created the link, and run the backup again.";
-    ENTRY_THROUGH_LINK = "entry/through-link", Warning, Fail,
+    ENTRY_THROUGH_LINK = "entry/through-link", Warning(Routine), Fail,
         "member is written through a symbolic link",
         "The member's path, or a directory in that path, is a symbolic link. Some programs follow the link, some replace the link with a real file or directory, and some refuse to extract the member.",
         "Check that the link points to the place where the file should be restored. After a restore, check that the link still exists.";
-    ENTRY_LINK_OUTSIDE = "entry/link-outside", Warning, Fail,
+    ENTRY_LINK_OUTSIDE = "entry/link-outside", Warning(Routine), Fail,
         "symbolic link points out of the extraction directory",
         "The link's target is not in the archive. The link becomes dangerous if you later extract a second archive into the same directory. That archive could write files through the link, to a place outside the directory.",
         "No action is needed if you restore to the original location. To restore elsewhere, extract into an empty directory, and extract no other archive there.";
-    ENTRY_LINK_LOOP = "entry/link-loop", Warning, Fail,
+    ENTRY_LINK_LOOP = "entry/link-loop", Warning(Routine), Fail,
         "symbolic links form a loop or a chain that is too long",
         "No file can be opened through these links. They can also mislead a program that checks for dangerous paths. The finding is an error if the path of another member passes through one of these links, because veritar then cannot tell where that member would be written.",
         "Find out how the links were created.";
@@ -772,7 +783,7 @@ codes! {
         "two members of different types have the same path",
         "For example, one member is a file and the other is a directory. Only one of them can exist at that path. Programs either stop, or leave out one of the two members together with its content.",
         "Find out which of the members you need, or run the backup again.";
-    ENTRY_COLLISION = "entry/collision", Warning, Fail,
+    ENTRY_COLLISION = "entry/collision", Warning(Routine), Fail,
         "paths differ only in case, Unicode form, or trailing dots and spaces",
         "Names such as `README` and `readme` are one and the same name on macOS and Windows. On those systems, the later member overwrites the earlier one. If the earlier member is a link, the later member is written to the link's target.",
         "Restore on a system that distinguishes these paths, such as Linux, and count the files afterwards.";
@@ -780,23 +791,23 @@ codes! {
         "name is reserved on Windows",
         "Windows cannot create files named `con`, `aux`, `nul` or similar, and it drops a trailing dot or space from a name.",
         "No action is needed unless you restore on Windows.";
-    ENTRY_SPECIAL = "entry/special-file", Warning, Fail,
+    ENTRY_SPECIAL = "entry/special-file", Warning(Routine), Fail,
         "archive contains device files",
         "If root restores the archive, the device files are created. A user who may open the device file of a disk can then read and write the entire disk. Two harmless kinds of special file cause only a note: named pipes, and devices with the number 0/0. Overlay file systems use the device 0/0 to mark a deleted file.",
         "No action is needed for a full system backup. For any other backup, find out where the device files come from.";
-    ENTRY_SET_ID = "entry/set-id", Warning, Fail,
+    ENTRY_SET_ID = "entry/set-id", Warning(Routine), Fail,
         "setuid or setgid files",
         "If root restores the archive, any user can run these programs with the privileges of the file's owner or group.",
         "No action is needed for a full system backup. For any other backup, remove the setuid and setgid bits, or extract the files without their stored permissions.";
-    ENTRY_OPEN = "entry/world-writable", Warning, Fail,
+    ENTRY_OPEN = "entry/world-writable", Warning(Routine), Fail,
         "world-writable files or directories",
         "After a restore, any user can change these files. veritar does not report directories with the sticky bit, such as `/tmp`.",
         "Restrict the permissions after the restore, and find out who changed the original permissions.";
-    ENTRY_ODD_NAME = "entry/odd-name", Warning, Fail,
+    ENTRY_ODD_NAME = "entry/odd-name", Warning(Routine), Fail,
         "misleading name",
         "The name contains a control character, a line feed, an escape sequence or a character that changes the direction of text. A terminal may show a different name, and a script may read one name as two. A name that starts with `-` or `~` causes only a note. A command may mistake it for an option or a home directory.",
         "Inspect the names with `veritar list`, which shows such characters in escaped form. In commands, put `./` before a name that starts with `-` or `~`.";
-    ENTRY_TIME = "entry/time", Warning, Fail,
+    ENTRY_TIME = "entry/time", Warning(Routine), Fail,
         "modification time in the future",
         "Either the clock was wrong when the file was written, or the clock of this machine is wrong now. Programs that copy only newer files will not replace this file, because it seems to be the newest version. veritar also uses this code for a time before 1970, which some file systems cannot store. In that case, the finding is only a note.",
         "Check the clocks of this machine and of the one that was backed up.";
@@ -830,7 +841,7 @@ codes! {
         "archive also looks like the backup of a second product, and fails that product's rules",
         "The archive must pass the rules of every product that veritar recognises in it. This protects against a disguise. Suppose that someone adds a file to a bad backup, and that this file is typical of another product with less strict rules. If veritar applied only that other product's rules, the bad backup might pass.",
         "Review the errors that the second product's rules found. If the archive is a backup of only one product, choose that product's rule set with `--rules ID`.";
-    RULES_OTHER_ROOT = "rules/other-folder", Warning, Fail,
+    RULES_OTHER_ROOT = "rules/other-folder", Warning(Routine), Fail,
         "another directory in the archive is not a usable backup",
         "The archive contains the product's directory and a copy of it, such as `swarm` and `swarm.old`. The copy does not pass the rules. The verdict applies only to the directory that the product uses, which is `swarm` in this example.",
         "Restore only the directory that the product uses. If you need the copy, put it into an archive of its own, and verify that archive.";
@@ -838,7 +849,7 @@ codes! {
         "no rule of the rule set matched anything",
         "Every rule in the set is optional, and no rule matched a member of this archive. The rule set therefore checked nothing.",
         "Run `veritar rules show ID`, and check that the rule set is meant for this kind of archive.";
-    RULES_NOT_JUDGED = "rules/not-judged", Warning, Fail,
+    RULES_NOT_JUDGED = "rules/not-judged", Warning(Routine), Fail,
         "completeness was not checked",
         "veritar could not read the archive to its end. It therefore cannot tell whether required members are missing, because they may be in the unread part.",
         "Get an intact copy, and verify that copy.";
@@ -866,7 +877,7 @@ codes! {
         "member size is outside the allowed range",
         "The member is smaller or larger than the rule allows. For example, a required file may be empty or truncated, so that its content cannot be restored.",
         "Inspect the member with `veritar list`, then run the backup again.";
-    RULE_MODE = "rule/mode", Warning, Fail,
+    RULE_MODE = "rule/mode", Warning(Routine), Fail,
         "member permissions are too open",
         "After a restore, more users than intended can read the file. It may contain a secret, such as a private key.",
         "Restrict the permissions after the restore, and find out who changed the original permissions.";
@@ -874,7 +885,7 @@ codes! {
         "too few members",
         "The backup probably ended early. If the backup program crashes between two members, the archive can look valid although the remaining members are missing.",
         "Run the backup again and check its log.";
-    RULE_NOT_ENCRYPTED = "rule/not-encrypted", Warning, Fail,
+    RULE_NOT_ENCRYPTED = "rule/not-encrypted", Warning(Routine), Fail,
         "archive is not encrypted",
         "Anyone who can read the file can read the data in it. Backups often contain private keys, password hashes or personal data.",
         "Encrypt the archive. If other people had access to the file, treat the secrets in it as disclosed.";
@@ -903,11 +914,11 @@ codes! {
         "Raft log file is truncated",
         "The changes to the cluster that were logged after this point are missing. veritar cannot tell how many there were.",
         "Run the backup again with Docker or etcd stopped, and check whether the disk was full.";
-    RAFT_LOG_TORN = "raft/log-torn", Warning, Fail,
+    RAFT_LOG_TORN = "raft/log-torn", Warning(Routine), Fail,
         "last record of the Raft log is incomplete",
         "The server was writing to the log when the machine stopped, or when the file was copied. The server discards the incomplete record when it starts. The backup can be restored, but the last change is lost.",
         "Stop Docker or etcd before the next backup.";
-    RAFT_LOG_SHORT = "raft/log-short", Warning, Fail,
+    RAFT_LOG_SHORT = "raft/log-short", Warning(Routine), Fail,
         "last Raft log file has no preallocated space",
         "The server normally reserves free space at the end of the newest log file. This file has no free space, so it may be truncated and lack the last changes. There is also a harmless cause: the server removes the free space when it repairs a log file. A repair leaves a file whose name ends in `.wal.broken`. If the backup contains that file, the finding is only a note.",
         "Compare the size of the file with the size of the original on the node. You can also search the server's output for the word `repaired`. If the server repaired the file, no action is needed.";
@@ -919,7 +930,7 @@ codes! {
         "Raft log files do not belong together",
         "The server links its log files: each file starts with the last checksum of the previous file. In this file, that checksum is wrong, so the server will refuse to start. This file or the previous one was truncated or replaced. The two files may also have been copied from different nodes, or at different times.",
         "Run the backup again with Docker or etcd stopped. Never mix files from different nodes or days.";
-    RAFT_STRAY_BYTES = "raft/stray-bytes", Warning, Fail,
+    RAFT_STRAY_BYTES = "raft/stray-bytes", Warning(Routine), Fail,
         "unexpected data in the unused part of a Raft log file",
         "The server writes only zeros in the unused part of a log file, so something else changed the file. The data does not look like a lost log entry, and the server ignores it. Possible causes are a failing disk, an editor, or a copy made while the server was running.",
         "Find out what changed the file, then run the backup again.";
@@ -931,11 +942,11 @@ codes! {
         "Raft file has the wrong name",
         "The server uses the file names to find the newest snapshot and to put the log files in order. With this name, it will read the wrong file, or find no file.",
         "Rename the file as the finding's message says, and find out who changed its name.";
-    RAFT_SNAPSHOT_DAMAGED = "raft/snapshot-damaged", Warning, Fail,
+    RAFT_SNAPSHOT_DAMAGED = "raft/snapshot-damaged", Warning(Routine), Fail,
         "Raft snapshot is damaged",
         "A snapshot holds the state of the cluster at one point in the log. The server skips a damaged snapshot, and uses the previous snapshot instead. If there is none, the server reads the log from its start. In both cases, the log must still contain all later changes. If some of these changes are missing, veritar reports a separate error.",
         "Check the disk that the backup was taken from, and run the backup again.";
-    RAFT_SNAPSHOT_BROKEN = "raft/snapshot-broken", Warning, Fail,
+    RAFT_SNAPSHOT_BROKEN = "raft/snapshot-broken", Warning(Routine), Fail,
         "the server has set a damaged snapshot aside",
         "During an earlier start, before this backup, the server could not read this snapshot and used an older one. The disk or the memory of the node may be failing.",
         "Check the machine's hardware, and make sure that the newest snapshot and log are intact.";
@@ -963,7 +974,7 @@ codes! {
         "Raft key is not encrypted",
         "The Raft key decrypts the state of the Swarm. Docker encrypts this key only if its autolock feature is on, and autolock is off in this Swarm. Anyone who has the backup can therefore read every secret of the Swarm, including passwords, certificates and the keys of the root CA.",
         "Encrypt the backup. Alternatively, turn autolock on with `docker swarm update --autolock=true`. A restore then needs the unlock key and `veritar unlock-swarm`.";
-    SWARM_AUTOLOCKED = "swarm/autolocked", Warning, Fail,
+    SWARM_AUTOLOCKED = "swarm/autolocked", Warning(Routine), Fail,
         "Swarm is autolocked, so Docker's own restore procedure fails",
         "With autolock, the node's key file is encrypted with the unlock key. Docker restores a Swarm with `docker swarm init --force-new-cluster`, but that command rejects an encrypted key file. `docker swarm unlock` does not help, because it waits for the other managers, which no longer exist (moby issue 36852).",
         "Keep the unlock key. To restore, unpack the backup and run `veritar unlock-swarm` before you start Docker.";
@@ -983,7 +994,7 @@ codes! {
         "Swarm state file is damaged",
         "Docker needs this file when it starts. The file contains the addresses of this node and of the other managers.",
         "Run the backup again with Docker stopped. You can also recreate this short file by hand, with the file of another node as a template.";
-    SWARM_JOIN_IN_PROGRESS = "swarm/join-in-progress", Warning, Fail,
+    SWARM_JOIN_IN_PROGRESS = "swarm/join-in-progress", Warning(Routine), Fail,
         "node was joining a Swarm during the backup",
         "The node had not finished joining, so its copy of the cluster state may be incomplete.",
         "Run the backup on a manager that joined earlier.";
@@ -1003,7 +1014,7 @@ codes! {
         "JSON exceeds what veritar can read",
         "The document is valid JSON, but veritar could not check it. Other programs may also disagree on how to read it. The document contains one of three things: more than 127 levels of nesting, a number that is too large for floating point, or only one half of a Unicode surrogate pair.",
         "Look at the reported position in the file. Check that the product can read the file.";
-    JSON_DUPLICATE_KEY = "json/duplicate-key", Warning, Fail,
+    JSON_DUPLICATE_KEY = "json/duplicate-key", Warning(Routine), Fail,
         "duplicate key in a JSON object",
         "Some programs use the first value and some the last, so the restored value depends on the program.",
         "Compare the file with the original. If the key occurs only once in the original, the backup was changed.";
@@ -1015,7 +1026,7 @@ codes! {
         "JSON document has no content",
         "The rule expects a JSON object with at least one key. The document is `{}`, `null`, or another value that is not an object. The original file or database row was emptied, or its content was never written.",
         "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
-    JSON_UNFIT = "json/unfit-value", Warning, Fail,
+    JSON_UNFIT = "json/unfit-value", Warning(Routine), Fail,
         "JSON value has an unexpected type",
         "A rule needs this value, for example as a version or as the name of another member. veritar cannot use a value of this type, so it skipped the checks that need the value.",
         "Inspect the member with `veritar cat`. If the member is correct, change the rule to select the right value.";
@@ -1039,7 +1050,7 @@ codes! {
         "blob is in the wrong place",
         "The registry looks up blobs by path, so it will not find this blob. The file was moved or renamed during the backup.",
         "Compare the blob's path in the archive with its path in the registry's storage.";
-    REGISTRY_BLOB_EMPTY = "registry/blob-empty", Warning, Fail,
+    REGISTRY_BLOB_EMPTY = "registry/blob-empty", Warning(Routine), Fail,
         "blob is empty",
         "Image layers and manifests are never empty. The disk was full, or the copy failed.",
         "Compare the blob with the one in the registry's storage, then run the backup again.";
@@ -1051,7 +1062,7 @@ codes! {
         "registry link does not match the digest in its path",
         "The path of this link file contains one digest, but the file itself contains another. Link files were mixed up or edited. A client that requests the digest in the path will receive a different blob, and reject it.",
         "Check the link in the registry's storage. If it is wrong there too, push the image again.";
-    REGISTRY_MANIFEST_MALFORMED = "registry/manifest-malformed", Warning, Fail,
+    REGISTRY_MANIFEST_MALFORMED = "registry/manifest-malformed", Warning(Routine), Fail,
         "incomplete manifest",
         "An image manifest lists the blobs that make up an image. This blob looks like an image manifest, but lacks required fields. The image cannot be pulled, and veritar cannot tell which other blobs the image needs.",
         "Inspect the blob with `veritar cat`. If the blob matches its digest, the manifest was already incomplete when it was pushed.";
@@ -1059,7 +1070,7 @@ codes! {
         "bbolt database has no valid meta page",
         "bbolt is the database format that etcd uses. A bbolt database starts with two meta pages, which say where its data is. Both meta pages are invalid here, so the database cannot be opened. The file is damaged, or it is not a bbolt database.",
         "Use another backup. Check the first bytes of the file to see what it is.";
-    BBOLT_META_COPY = "bbolt/meta-copy", Warning, Fail,
+    BBOLT_META_COPY = "bbolt/meta-copy", Warning(Routine), Fail,
         "one of two bbolt meta pages is damaged",
         "A bbolt database starts with two meta pages, which say where its data is. bbolt will use the intact meta page. If the damaged page was the newer of the two, the last transaction is lost.",
         "Run the backup again if the original database still exists. Check whether the file was copied while a program was writing to it.";
@@ -1071,7 +1082,7 @@ codes! {
         "bbolt freelist is damaged",
         "The freelist is the list of the unused pages in the database. Because this list is damaged, a program that writes to the database will crash, or overwrite pages that are in use.",
         "Use another backup. If there is none, run `bbolt surgery freelist abandon` on a copy, so that bbolt rebuilds the list.";
-    BBOLT_LOST = "bbolt/lost-pages", Warning, Fail,
+    BBOLT_LOST = "bbolt/lost-pages", Warning(Routine), Fail,
         "bbolt database has unreachable pages",
         "Some pages are neither in use nor marked as free. This never happens in a healthy database, so these pages may hold data that is now lost. All other data is intact.",
         "Compare the number of keys with that of the original database. `bbolt compact` writes a copy without these pages.";
@@ -1111,11 +1122,11 @@ codes! {
         "file does not match its checksum",
         "The archive contains a list with the checksums of its own files. This file has changed since the list was made. A restore will produce wrong data, or refuse to start.",
         "Get an intact copy of the archive. If there is none, run the backup again and check the disks.";
-    CHECKSUM_DIFFERS = "checksum/differs", Warning, Fail,
+    CHECKSUM_DIFFERS = "checksum/differs", Warning(Loss), Fail,
         "file differs from a checksum list that no rule requires",
         "The archive contains a checksum list, such as `SHA256SUMS`, and this file does not match it. If the list was written for this backup, the file is damaged. However, the list may also be outdated or belong to something else. Either the file is not older than the list, or most files of the archive are on no list.",
         "Compare the file with its original. If your backup job writes the list, add `--severity checksum/differs=error`, so that such a backup fails. If the list is outdated, delete it or write it again.";
-    CHECKSUM_MISSING = "checksum/missing", Error, Fail,
+    CHECKSUM_MISSING = "checksum/missing", Error(Loss), Fail,
         "listed file is missing from the archive",
         "The archive contains a list of its own files. This file is on the list, but not in the archive.",
         "Check that all parts of the backup were archived, then run the backup again.";
@@ -1151,7 +1162,7 @@ codes! {
         "PostgreSQL data directory is incomplete",
         "PostgreSQL will not start, or will be unable to open some databases and tables.",
         "Use `pg_basebackup`. Alternatively, back up the entire data directory, and also the directories that the links in `pg_tblspc` point to.";
-    POSTGRES_MODE = "postgres/folder-mode", Warning, Fail,
+    POSTGRES_MODE = "postgres/folder-mode", Warning(Routine), Fail,
         "PostgreSQL data directory is accessible to other users",
         "PostgreSQL refuses to start with these permissions. The program that copied the directory did not preserve them.",
         "After a restore, run `chmod 0700` on the directory. PostgreSQL container images do this automatically.";
@@ -1175,27 +1186,27 @@ codes! {
         "dump is truncated or damaged",
         "pg_restore will restore the data before the damage, and then stop with an error.",
         "Get an intact copy, or run `pg_dump` again and check its exit status.";
-    POSTGRES_ORDER = "postgres/repacked-dump", Warning, Fail,
+    POSTGRES_ORDER = "postgres/repacked-dump", Warning(Routine), Fail,
         "dump was repacked, and pg_restore cannot read it",
         "Someone unpacked the dump and packed it again, which changed the names or the order of its members. pg_restore reads a dump from start to end, and needs the names and the order that pg_dump wrote.",
         "Extract the dump into an empty directory, and give that directory to `pg_restore`. In future, keep the file exactly as pg_dump wrote it.";
-    DUMP_NO_TABLE = "dump/no-table", Warning, Fail,
+    DUMP_NO_TABLE = "dump/no-table", Warning(Alarm), Fail,
         "database dump has no tables",
         "The database was probably empty. The backup job may have run before the tables were created, or connected to the wrong server or database. Options such as `--section` also leave out tables.",
         "Check the server and database name in the backup command. If the database is meant to be empty, use `--severity dump/no-table=info`.";
-    DUMP_NO_ROWS = "dump/no-rows", Warning, Fail,
+    DUMP_NO_ROWS = "dump/no-rows", Warning(Alarm), Fail,
         "database dump has tables but no rows",
         "Either the application has not stored any data in this database, or an option such as `--schema-only` or `--no-data` left out the rows.",
         "Check the server and options in the backup command. If you only want the schema, use `--severity dump/no-rows=info`.";
-    DUMP_NO_SCHEMA = "dump/missing-schema", Warning, Fail,
+    DUMP_NO_SCHEMA = "dump/missing-schema", Warning(Routine), Fail,
         "database dump has tables in a schema that it does not create",
         "`pg_dump --table` dumps a table, but leaves out the `CREATE SCHEMA` statement for the schema that contains the table. A new database does not have that schema, so psql and pg_restore cannot restore the table there.",
         "To restore this dump, run `CREATE SCHEMA` first. In future, use `pg_dump --schema`, or dump the entire database.";
-    DUMP_CHARACTERS = "dump/lost-characters", Warning, Fail,
+    DUMP_CHARACTERS = "dump/lost-characters", Warning(Routine), Fail,
         "characters were replaced when the database was dumped",
         "The tables use the character set utf8mb4, but the dump was written in a character set that has fewer characters. Emoji and rare characters were therefore replaced with question marks. If the database stores file names, these names are affected too.",
         "Dump the database again with `--default-character-set=utf8mb4`.";
-    DUMP_GENERATED = "dump/generated-values", Warning, Fail,
+    DUMP_GENERATED = "dump/generated-values", Warning(Routine), Fail,
         "dump has values for generated columns",
         "The dump comes from a MySQL server, but MariaDB's program wrote it. MySQL stops at these values with error 3105, and does not restore the later tables.",
         "Dump the database again with MySQL's own mysqldump. To rescue this dump, load it into MariaDB.";
@@ -1231,7 +1242,7 @@ codes! {
         "SQL dump has no end marker",
         "Dump programs normally end a dump with a special line. This dump lacks that line, so veritar cannot tell whether the dump is truncated. The line is also missing if the dump was made with an option such as `--compact`, or by a program that veritar does not know.",
         "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--allow-unknown`.";
-    SQL_RUNS_COMMANDS = "sql/runs-commands", Warning, Fail,
+    SQL_RUNS_COMMANDS = "sql/runs-commands", Warning(Routine), Fail,
         "SQL dump runs commands of the operating system",
         "A restore would run these commands on the client or on the database server. pg_dump never writes them, so the dump was edited, or it comes from a server that someone has tampered with.",
         "Read the commands before you restore the dump. `veritar rehearse` can restore it in a sandbox.";
@@ -1259,7 +1270,7 @@ codes! {
         "SQLite database has unreachable pages",
         "Some pages are neither in use nor marked as free. This never happens in a healthy database, so these pages may hold rows that are now missing.",
         "Use another backup. If there is none, compare the number of rows with that of the original database.";
-    SQLITE_LOG = "sqlite/write-ahead-log", Warning, Fail,
+    SQLITE_LOG = "sqlite/write-ahead-log", Warning(Routine), Fail,
         "SQLite database has a write-ahead log next to it",
         "The database is in use, or was copied while it was in use. The latest changes are not yet in the database file, but in its write-ahead log, the file DATABASE-wal. The finding's message tells you if veritar has not checked these changes.",
         "Back up the database with `sqlite3 DATABASE \".backup FILE\"`, which includes the latest changes.";
@@ -1267,7 +1278,7 @@ codes! {
         "SQLite write-ahead log is older than its database",
         "The write-ahead log, DATABASE-wal, normally holds the latest changes, so SQLite applies it when it opens the database. This log is outdated. SQLite would overwrite newer tables and rows with the old data from the log, without a warning.",
         "Restore the database without the file DATABASE-wal. In future, make backups with `sqlite3 DATABASE \".backup FILE\"`.";
-    SQLITE_JOURNAL = "sqlite/rollback-journal", Warning, Fail,
+    SQLITE_JOURNAL = "sqlite/rollback-journal", Warning(Routine), Fail,
         "SQLite database was copied during a transaction",
         "The database file may contain part of an unfinished transaction. When SQLite opens the database, it undoes that transaction with the help of the file DATABASE-journal. If you restore the database without that file, the database may be damaged.",
         "Restore the database together with DATABASE-journal. In future, make backups with `sqlite3 DATABASE \".backup FILE\"`, which writes a single file.";
@@ -1291,7 +1302,7 @@ codes! {
         "Redis snapshot has no valid header",
         "Either the start of the file is damaged, or the file is not an RDB file.",
         "Use another backup, and check the command that wrote the file.";
-    REDIS_NO_CHECKSUM = "redis/no-checksum", Warning, Fail,
+    REDIS_NO_CHECKSUM = "redis/no-checksum", Warning(Routine), Fail,
         "Redis snapshot has no checksum",
         "The file has its end marker, but changed bytes cannot be detected.",
         "Set `rdbchecksum yes` in the configuration of Redis.";
@@ -1303,7 +1314,7 @@ codes! {
         "Git bundle lacks objects",
         "Git will refuse to clone from the bundle, although `git bundle verify` may pass. The bundle may have been made from an incomplete clone. `git clone --depth` and `git clone --filter` create incomplete clones. Another possible cause is damage to the bundle's header, which has no checksum.",
         "Get an intact copy, or back up the repository again. Make the bundle from the repository on the server, or from a clone made with `git clone --mirror`.";
-    GIT_INCREMENTAL = "git/incremental-bundle", Warning, Fail,
+    GIT_INCREMENTAL = "git/incremental-bundle", Warning(Routine), Fail,
         "Git bundle is incremental",
         "The bundle contains only what was added since an earlier bundle. Git cannot clone from this bundle alone.",
         "Keep the last full bundle and all bundles since then, or write a new full bundle with `git bundle create FILE --all`.";
@@ -1319,7 +1330,7 @@ codes! {
         "referenced item is incomplete",
         "A member refers to an item that is in the archive, but cannot be used because part of it is missing. For example, a tag refers to an image that lacks a layer. Another example is an image that lists several platforms, but has no data for any of them. Other findings list the missing parts.",
         "Push the image again, then run the backup again.";
-    REFERENCE_DUPLICATE = "reference/duplicate", Warning, Fail,
+    REFERENCE_DUPLICATE = "reference/duplicate", Warning(Routine), Fail,
         "two members have the same key",
         "The two members share a value that must be unique, such as the primary key of a database row. A restore will keep only one of the two members, or stop.",
         "Compare the two members. Rows from two backups may have been mixed.";
@@ -1343,7 +1354,7 @@ codes! {
         "referenced blob is not linked in its repository",
         "A registry stores each blob (a file of an image) only once. Each repository that uses the blob needs a link file that points to it. This blob exists, but the repository has no link file for it. Clients therefore cannot pull the blob from this repository.",
         "Check the repository's directory in the registry's storage. If the link is missing there too, push the image again.";
-    REFERENCE_SIZE = "reference/size", Warning, Fail,
+    REFERENCE_SIZE = "reference/size", Warning(Routine), Fail,
         "referenced item has an unexpected size",
         "A member refers to this item and states its size, but the item has a different size. Either the item was truncated or changed, or the stated size is wrong. Some clients will refuse to load the item.",
         "Compare the item with the original. If their digests match, the item is intact and only the stated size is wrong.";
@@ -1363,7 +1374,7 @@ codes! {
         "backup is too old",
         "A restore would lose all changes since this backup. The backup job may have stopped without anyone noticing.",
         "Run a backup now, and find out why no newer backup was made.";
-    RULE_AGE_UNKNOWN = "rule/age-unknown", Warning, Fail,
+    RULE_AGE_UNKNOWN = "rule/age-unknown", Warning(Routine), Fail,
         "age of the backup is unknown",
         "A rule sets a maximum age for the backup, but veritar cannot tell when the backup was made. No member has a modification time. The rule therefore checked nothing.",
         "If the name of a member contains the time, add a `[[capture]]` rule to the rule file to extract that time. Give the extracted value a name, such as `taken`, and set `max-age.time` to that name. Alternatively, remove `max-age` from the rule file.";
@@ -1388,7 +1399,7 @@ codes! {
         "private key is inconsistent",
         "A private key consists of several numbers that must match each other. In this key they do not, although the file can be parsed. Bits were changed, or parts of two keys were mixed. Signatures made with this key will be rejected.",
         "Take the key from an older backup or from the node, and check that it matches the certificate.";
-    KEY_WEAK = "key/weak", Warning, Fail,
+    KEY_WEAK = "key/weak", Warning(Routine), Fail,
         "private key is too short",
         "Current programs reject RSA keys below 2048 bits and elliptic-curve keys below 224 bits. An attacker may also be able to break the key, and then decrypt network traffic that was recorded earlier.",
         "After the restore, replace the key and the certificates issued for it.";
@@ -1400,11 +1411,11 @@ codes! {
         "unsupported private key algorithm",
         "veritar can parse the file, but could not check whether the key is consistent or matches a certificate.",
         "Check the key with `openssl pkey -in FILE -check -noout`. For an OpenSSH key, use `ssh-keygen -y -f FILE`.";
-    KEY_SEVERAL = "key/several", Warning, Fail,
+    KEY_SEVERAL = "key/several", Warning(Routine), Fail,
         "several private keys in one file",
         "Programs silently use one of the keys, which may be the wrong one.",
         "Keep only the key that belongs to the certificate.";
-    KEY_IRREGULAR = "key/irregular", Warning, Fail,
+    KEY_IRREGULAR = "key/irregular", Warning(Routine), Fail,
         "unexpected data in a private key file",
         "The key itself is intact, and programs ignore the extra data. However, the file was changed after it was written.",
         "Compare the file with another copy.";
@@ -1433,11 +1444,11 @@ codes! {
         "certificate is not valid yet",
         "Connections that depend on the certificate will be refused until it becomes valid. Usually, a clock was wrong when the certificate was issued, or the date given with `--at` is wrong.",
         "Check the clocks and the date. If the certificate is wrong, issue it again.";
-    CERTIFICATE_EXPIRES_SOON = "certificate/expires-soon", Warning, Fail,
+    CERTIFICATE_EXPIRES_SOON = "certificate/expires-soon", Warning(Routine), Fail,
         "certificate expires soon",
         "A restored system will work at first, but will fail when the certificate expires. The rule file sets how many days in advance veritar warns.",
         "Renew the certificate now, then run the backup again.";
-    CERTIFICATE_WEAK = "certificate/weak", Warning, Fail,
+    CERTIFICATE_WEAK = "certificate/weak", Warning(Routine), Fail,
         "certificate uses a weak key or signature",
         "Current programs reject RSA keys below 2048 bits, and signatures that use SHA-1 or MD5. The restored system may reject its own certificate.",
         "Issue the certificate again with a strong key and SHA-256.";
@@ -1449,7 +1460,7 @@ codes! {
         "too many certificates in one file",
         "The certificates beyond the limit were not checked.",
         "If you trust the archive, raise the limit with `--limit certificates=N`.";
-    CERTIFICATE_IRREGULAR = "certificate/irregular", Warning, Fail,
+    CERTIFICATE_IRREGULAR = "certificate/irregular", Warning(Routine), Fail,
         "unexpected data in a certificate file",
         "Programs ignore the unexpected data, and still read the certificate. However, this data may show that the file was changed after it was written. The data may also be a private key, which is then exposed to anyone who can read the certificate file.",
         "Compare the file with another copy. If the file contains a private key, treat the key as disclosed.";
@@ -1465,7 +1476,7 @@ codes! {
         "certificate was not issued by the CA next to it",
         "The backup contains a certificate and the CA that should have issued it, but that CA did not sign the certificate, or was not allowed to issue it. Clients that trust the CA will reject the certificate, so parts of the restored system cannot connect to each other. Sometimes the CA has the right name, but the wrong key. The CA then belongs to another cluster, or its key was replaced.",
         "Compare the files with those on the node, then run the backup again.";
-    CERTIFICATE_UNPAIRED = "certificate/unpaired", Warning, Fail,
+    CERTIFICATE_UNPAIRED = "certificate/unpaired", Warning(Routine), Fail,
         "private key or certificate without its counterpart",
         "A service needs both the certificate and its private key, but this directory of the backup contains only one of them. If the key is missing, the certificate must be issued again after a restore. For a CA, a missing key may be intentional, because that key is sometimes stored elsewhere.",
         "Compare the files with those on the node, then run the backup again.";
@@ -1494,7 +1505,7 @@ codes! {
         "a backup could not be read",
         "veritar cannot tell whether this backup can be restored.",
         "Check the disk and the permissions, then run the audit again.";
-    AUDIT_NEWER_DAMAGED = "audit/newer-failed", Warning, Fail,
+    AUDIT_NEWER_DAMAGED = "audit/newer-failed", Warning(Alarm), Fail,
         "a newer backup of this part did not pass",
         "The audit uses an older archive of this part instead. A restore would lose all changes that were made after the older archive was written.",
         "Review the findings of the newer archive, then run the backup again.";
@@ -1502,7 +1513,7 @@ codes! {
         "a newer backup of this part could not be checked",
         "The newer backup may be good, but veritar could not check it with the given passphrases and keys. The audit uses an older backup instead. A restore would lose all changes that were made after the older backup.",
         "Run the audit again, and add the passphrase or key of the newer backup. The findings for that backup say what veritar needs.";
-    AUDIT_SHRUNK = "audit/shrunk", Warning, Fail,
+    AUDIT_SHRUNK = "audit/shrunk", Warning(Alarm), Fail,
         "a backup is much smaller than those before it",
         "The backup passes all rules, but data that was in earlier backups may be missing.",
         "Use `veritar diff` to compare this backup with an earlier one. If the data was deleted on purpose, no action is needed.";
@@ -1510,23 +1521,23 @@ codes! {
         "backup is older than allowed",
         "A restore would lose all changes since this backup.",
         "Run a backup now, and find out why no newer backup was made.";
-    AUDIT_NOT_REHEARSED = "audit/not-rehearsed", Warning, Fail,
+    AUDIT_NOT_REHEARSED = "audit/not-rehearsed", Warning(Routine), Fail,
         "the restore of a series or part has never been rehearsed",
         "Without a rehearsal, you do not know whether these backups can be restored, or how long a restore takes.",
         "Run `veritar rehearse --history FILE` regularly, and give that file to the audit with `--rehearsals`.";
-    AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Warning, Fail,
+    AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Warning(Alarm), Fail,
         "the last rehearsal is older than allowed",
         "Changes since the last rehearsal, such as a new version of Docker, may have broken the restore.",
         "Find out why `veritar rehearse` no longer runs. If you rehearse less often on purpose, raise `--max-rehearsal-age`.";
-    AUDIT_REHEARSAL_FAILED = "audit/rehearsal-failed", Error, Fail,
+    AUDIT_REHEARSAL_FAILED = "audit/rehearsal-failed", Error(Alarm), Fail,
         "the last rehearsal of a series or part failed",
         "A real restore from this archive would also fail, lose data, or take too long.",
         "Run `veritar rehearse` on the archive to see the cause. Then rehearse an earlier backup, and keep that backup as well as this one.";
-    AUDIT_TIME_UNKNOWN = "audit/time-unknown", Warning, Inconclusive,
+    AUDIT_TIME_UNKNOWN = "audit/time-unknown", Warning(Alarm), Inconclusive,
         "the time of a backup is unknown",
         "veritar cannot check whether this backup is recent. In a cluster, it also cannot check whether the backups of all parts were taken at about the same time.",
         "Put the date in the file name, as in `dtr-2026-12-21.tar`.";
-    AUDIT_WRONG_ORDER = "audit/wrong-order", Warning, Fail,
+    AUDIT_WRONG_ORDER = "audit/wrong-order", Warning(Routine), Fail,
         "the backups were taken in the wrong order",
         "The parts refer to each other. For example, the DTR metadata refers to the users of UCP. Changes between the backups can leave such references without a target.",
         "Back up Swarm first, then UCP, and then DTR.";
@@ -1534,7 +1545,7 @@ codes! {
         "a backup comes from another cluster",
         "The certificates, nodes and users of different clusters do not work together.",
         "Find the backup of the right cluster. Swarm and UCP backups contain the ID of their cluster.";
-    AUDIT_OTHER_REPLICA = "audit/other-replica", Warning, Fail,
+    AUDIT_OTHER_REPLICA = "audit/other-replica", Warning(Routine), Fail,
         "metadata and images come from different DTR replicas",
         "A replica is one of the servers of a DTR installation. Two replicas have the same images only if they share their storage. The metadata from one replica may therefore list images that the other replica lacks.",
         "Back up the metadata and the images from the same replica.";
@@ -1546,7 +1557,7 @@ codes! {
         "blobs do not match their digests in the metadata",
         "The SHA-256 of these blobs (files of images) differs from the digest that the registry's metadata lists. The registry's storage was damaged or changed. Images that use these blobs cannot be pulled.",
         "Push the affected images again, or take the blobs from an earlier backup. Check the disks that hold the registry's storage.";
-    AUDIT_IMAGES_OLDER = "audit/images-older", Warning, Fail,
+    AUDIT_IMAGES_OLDER = "audit/images-older", Warning(Routine), Fail,
         "the metadata is newer than the images",
         "An image that was pushed between the two backups is listed in the metadata, but its files are not in the backup of the images. After a restore, the registry will show the image's tag, but the image cannot be pulled.",
         "Back up the metadata first, and then the images.";
@@ -1558,7 +1569,7 @@ codes! {
         "the metadata does not list some of the blobs",
         "The backup of the images contains blobs (files of images) that the registry's metadata does not mention. These blobs are unused, or were pushed after the metadata was backed up. veritar still checks every image that the metadata lists.",
         "No action is needed now. If images are missing after a restore, they may have been pushed after the metadata was backed up.";
-    AUDIT_IMAGES_UNCHECKED = "audit/images-unchecked", Warning, Inconclusive,
+    AUDIT_IMAGES_UNCHECKED = "audit/images-unchecked", Warning(Routine), Inconclusive,
         "the images were not compared with the metadata",
         "Missing or changed images would go unnoticed.",
         "Run the audit on the archives themselves, instead of on JSON reports about them. If you must use reports, use those from `veritar audit`. The reports from `veritar verify` lack the list of blobs that this check needs. If the registry has more than 16 million blobs, also raise the limit with `--limit references=N`.";
@@ -1566,7 +1577,7 @@ codes! {
         "backup does not match the target version",
         "The product can only restore a backup from the same major and minor version. For example, version 3.4.5 can restore a backup from 3.4.2, but not one from 3.3.9. This backup does not match the version that you gave with `--target-version`.",
         "Install the version that wrote the backup, restore the backup, and then upgrade.";
-    AUDIT_VERSION_UNKNOWN = "audit/version-unknown", Warning, Inconclusive,
+    AUDIT_VERSION_UNKNOWN = "audit/version-unknown", Warning(Routine), Inconclusive,
         "the version of a backup is unknown",
         "A restore needs the product version that wrote the backup.",
         "Find out now which version was running when the backup was taken.";
@@ -1586,31 +1597,43 @@ codes! {
         "the newest backup of a series is much smaller than usual",
         "The archive is intact, but most of the data is missing from it. A typical cause is a volume that was not mounted.",
         "Use `veritar diff` to compare it with an earlier backup. If the data was deleted on purpose, use `--severity audit/newest-shrunk=warning`.";
-    AUDIT_MISSED = "audit/missed-backups", Warning, Fail,
+    AUDIT_MISSED = "audit/missed-backups", Warning(Alarm), Fail,
         "backups are missing from a series",
         "The backup job did not run, or it failed, at times when it usually runs.",
         "Check the log of the backup job for these dates.";
-    AUDIT_CHAIN_GAP = "audit/chain-gap", Error, Fail,
+    AUDIT_RUN_INCOMPLETE = "audit/run-incomplete", Error(Alarm), Fail,
+        "the newest run of a job lacks one of its backups",
+        "The job has written its other backups as usual. The source of this one may have been deleted or renamed, or the job may no longer be allowed to read it. This is an error for a database, and a warning for files.",
+        "Keep the last archive, and check the log of the job.";
+    AUDIT_FROZEN = "audit/frozen", Warning(Alarm), Fail,
+        "data that used to change has been the same for a week",
+        "The job may be saving an old state, such as that of a stopped replica, of a stale copy, or of an SQLite file without its log.",
+        "Check that the job reads the live data. If that data is no longer in use, add `--severity audit/frozen=info`.";
+    AUDIT_ONLY_LINKS = "audit/only-links", Warning(Alarm), Fail,
+        "the backup has a symbolic link in place of data",
+        "An archive stores the link itself, and not the files that it points to.",
+        "Back up the target of the link, or run tar with `--dereference`. If another job does that, add `--severity audit/only-links=info`.";
+    AUDIT_CHAIN_GAP = "audit/chain-gap", Error(Loss), Fail,
         "a chain of incremental backups lacks an archive",
         "Each archive has only the changes since the one before. A restore succeeds without the missing one, but lacks the files that were added or changed in that run.",
         "Put the missing archive back, or make a full backup. If the job did not run and tar only excluded these files, nothing is lost.";
-    AUDIT_CHANGED_FILE = "audit/changed-file", Warning, Fail,
+    AUDIT_CHANGED_FILE = "audit/changed-file", Warning(Alarm), Fail,
         "a file changed while the backup read it",
         "The archive is intact, but may have a mixture of the old and the new content of that file.",
         "Back up a snapshot or a dump instead, or stop the program that writes the file. If the file does not matter, exclude it.";
-    AUDIT_TWO_MACHINES = "audit/two-machines", Warning, Fail,
+    AUDIT_TWO_MACHINES = "audit/two-machines", Warning(Alarm), Fail,
         "two machines write to a series after one has replaced the other",
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",
         "Restore the archive of the machine that is in use. Stop the job on the other one, make a backup, and then run `veritar series DIRECTORY --accept SERIES`.";
-    AUDIT_OLDER_DAMAGED = "audit/older-damaged", Info, Fail,
+    AUDIT_OLDER_DAMAGED = "audit/older-damaged", Info(Alarm), Fail,
         "an older backup of a series does not pass",
         "You cannot go back to the state of that day. If the archive was once intact, its disk may be failing.",
         "Run `veritar verify` on the archive for details, and `veritar repair` if you need it.";
-    AUDIT_UNGROUPED = "audit/ungrouped", Warning, Fail,
+    AUDIT_UNGROUPED = "audit/ungrouped", Warning(Alarm), Fail,
         "similar files were not recognised as one series",
         "If one job writes these files, veritar would not notice that it has stopped or that its backups have shrunk.",
         "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, use `--max-age` and `--severity audit/ungrouped=info`.";
-    AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Warning, Fail,
+    AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Warning(Loss), Fail,
         "the data compresses much less than in earlier backups",
         "Encrypted files cannot be compressed, so ransomware may have encrypted the files before this backup. Newly added videos, photos or archives have the same effect.",
         "Extract some files from this backup and open them. Until you know the cause, keep the earlier backups.";
@@ -1636,40 +1659,44 @@ codes! {
         "a chain of incremental archives lacks files",
         "The newest archive lists these files as unchanged, but no earlier one has them. Either an archive is missing, or the backup has excluded them, which GNU tar records in the same way.",
         "Give the full backup first, and every later archive after `--increments`. If the files were excluded, add `--severity extract/chain-gap=warning`.";
-    EXTRACT_CHAIN_DOUBTFUL = "extract/chain-doubtful", Warning, Fail,
+    EXTRACT_CHAIN_DOUBTFUL = "extract/chain-doubtful", Warning(Routine), Fail,
         "a chain of incremental archives may give the wrong files",
         "Either the archives seem to be in the wrong order, or their renames of directories are unreliable. A shell pattern puts `inc-10.tar` before `inc-2.tar`.",
         "Check the order of the archives. If it is right, check the content of the directories that were renamed.";
-    EXTRACT_PRIVILEGES = "extract/privileges-skipped", Warning, Fail,
+    EXTRACT_PRIVILEGES = "extract/privileges-skipped", Warning(Routine), Fail,
         "devices, setuid bits or capabilities were left out",
         "They would give other users of this machine more rights, so veritar restores them only on request. Programs such as sudo and ping do not work without them.",
         "If you trust the archive and need them, extract it again as root with `--keep-privileges`.";
-    EXTRACT_METADATA = "extract/metadata", Warning, Fail,
+    EXTRACT_METADATA = "extract/metadata", Warning(Routine), Fail,
         "some metadata could not be restored",
         "The content of the files is complete, but their owners, permissions, times or attributes differ from those in the archive.",
         "If you need this metadata, extract the archive again as root, to a Linux file system such as ext4 or XFS.";
-    EXTRACT_LEFT_OUT = "extract/left-out", Warning, Fail,
+    EXTRACT_LEFT_OUT = "extract/left-out", Warning(Routine), Fail,
         "some members have no file of their own in the target directory",
         "As with tar, a later member replaces an earlier one with the same path, and `--strip-components` drops members whose paths are too short. Sockets cannot be restored at all.",
         "Run `veritar list ARCHIVE` to check whether you need these members.";
 
-    LOSS_DATABASE = "loss/database", Warning, Fail,
+    LOSS_DATABASE = "loss/database", Warning(Loss), Fail,
         "a database of the earlier backups is missing or empty",
         "The archive is intact, but the database cannot be restored from it. In an audit, this is an error.",
         "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
-    LOSS_TABLE = "loss/table", Warning, Fail,
+    LOSS_TABLE = "loss/table", Warning(Loss), Fail,
         "a table of the earlier backups is missing or almost empty",
         "The rows may have been deleted by accident, or the dump may now leave them out. A migration has the same effect.",
         "Keep the last archive that has it, and check the database. If the change is intended, use `--accept-loss NAME`.";
-    LOSS_DIRECTORY = "loss/directory", Warning, Fail,
+    LOSS_DIRECTORY = "loss/directory", Warning(Loss), Fail,
         "a directory or inner archive of the earlier backups is missing or almost empty",
         "Typical causes are a volume that was not mounted, a new exclusion, or a directory that became a symbolic link.",
         "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
-    LOSS_FILE = "loss/file", Warning, Fail,
-        "a file that was named for the backup is missing or almost empty",
-        "The earlier backups had this file with its content, and the job names it or has named it run after run.",
+    LOSS_FILE = "loss/file", Warning(Loss), Fail,
+        "a key, a file of settings, or a file that was named for the backup is missing or almost empty",
+        "The earlier backups had this file with its content, and a restore probably needs it.",
         "Keep the last archive that has it, and check the file. If the change is intended, use `--accept-loss NAME`.";
-    LOSS_BROAD_ACCEPTANCE = "loss/broad-acceptance", Warning, Fail,
+    LOSS_OTHER_FILES = "loss/other-files", Info(Loss), Fail,
+        "single files of the earlier backups are gone",
+        "They were in three backups in a row, and have not moved. Usually, someone has deleted them on purpose.",
+        "`veritar diff` lists all changes between two archives. To get a warning about a file, add `--watch-item PATH`.";
+    LOSS_BROAD_ACCEPTANCE = "loss/broad-acceptance", Warning(Loss), Fail,
         "`--accept-loss` hides a new loss, or losses in several series",
         "An option that names only an item accepts every loss of that item, in every series and at any time.",
         "Check that the loss is intended, and replace the option with the exact form that the finding shows.";
@@ -1707,7 +1734,7 @@ codes! {
         "data differs after the restore",
         "The restored cluster or database would differ from the one that was backed up.",
         "Rehearse an earlier backup. If its data also differs after the restore, rehearse with the product version that wrote the backup.";
-    REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning, Fail,
+    REHEARSE_OTHER_VERSION = "rehearse/other-version", Warning(Routine), Fail,
         "the restore was rehearsed with a different version",
         "A restore with the version that wrote the backup may have a different result. Docker only supports a restore with that version.",
         "Install the version that wrote the backup. For Docker, you can also give the path of that version's `dockerd` with `--dockerd`. For a database, you can add that version's programs to `PATH`.";
@@ -1719,7 +1746,7 @@ codes! {
         "the database server reported an error during the restore",
         "A real restore would stop at the same error. If it continues, it leaves out rows, constraints or other objects.",
         "Correct the cause in the original database, and run the backup again. To see the full error, restore the dump on a test server.";
-    REHEARSE_ORPHANS = "rehearse/orphaned-rows", Warning, Fail,
+    REHEARSE_ORPHANS = "rehearse/orphaned-rows", Warning(Routine), Fail,
         "restored rows refer to missing rows",
         "MySQL does not check foreign keys during a restore. Either the original database has such rows too, or its tables were dumped at different moments.",
         "Check the foreign keys in the original database. Dump with `--single-transaction`, and do not leave out rows with `--where`.";

@@ -53,6 +53,7 @@ mod padding;
 mod path;
 mod secret;
 mod text;
+mod urgency;
 
 pub use area::Area;
 pub use budget::{Budget, DecoderMeter};
@@ -81,3 +82,4 @@ pub use text::{
     hex_digits, human_bytes, human_duration, is_plain, parse_duration, percent_encoded, read_escape, shell_quoted,
     unescaped,
 };
+pub use urgency::Urgency;

@@ -162,7 +162,6 @@ struct Splitter<'a> {
     name_start: usize,
     split: SplitPath<'a>,
     word_count: u16,
-    last_word: &'a str,
     is_after_tar: bool,
     /// The offset after the last suffix or tier. A short number there counts rotated files.
     rotation_after: Option<usize>,
@@ -181,7 +180,6 @@ impl<'a> Splitter<'a> {
         if self.split.words.ends_with(' ') {
             self.split.words.push('/');
         }
-        self.last_word = "";
         self.rotation_after = None;
     }
 
@@ -240,14 +238,14 @@ impl<'a> Splitter<'a> {
     }
 
     fn push_word(&mut self, word: &'a str) {
-        // automysqlbackup repeats the name of the database after the month.
-        let follows_month = self.split.fields.last().is_some_and(|field| matches!(field.kind, FieldKind::Month(_)));
-        if word == self.last_word && follows_month {
+        // A word that the file name repeats after a month says nothing new.
+        let is_month = |field: &Field<'_>| field.is_in_file_name && matches!(field.kind, FieldKind::Month(_));
+        let mut known = self.split.words.rsplit('/').take(1).flat_map(|words| words.split(' '));
+        if self.split.fields.iter().any(is_month) && known.any(|known| known == word) {
             return;
         }
         self.split.words.extend([word, " "]);
         self.word_count = self.word_count.saturating_add(1);
-        self.last_word = word;
     }
 
     fn add_field(&mut self, start: usize, text: &'a str, kind: FieldKind) {

@@ -11,6 +11,7 @@
 //! - The [`Facts`] of a record say what was found, whatever the wording and the severities of its findings.
 //! - A [`Census`] has the totals of the main directories, databases and tables of one backup. A [`Baseline`] is what
 //!   the earlier censuses lead veritar to expect.
+//! - A [`Profile`] describes its single files: a sample of all, and a list of its keys and settings.
 //! - A *series* consists of the successive backups of one source, such as the nightly dumps of one database.
 //!
 //! # Example
@@ -40,7 +41,10 @@ mod text_or_bytes;
 
 pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
-pub use census::{Census, CensusTaker, DatabaseSize, Item, ItemKind, is_volatile_path, stable_path};
+pub use census::{
+    Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, HashedPath, Item, ItemKind, Overlap, Profile,
+    ProfileDirectory, ProfileTaker, Sample, SampledFile, is_volatile_path, stable_path,
+};
 pub use facts::{
     ChainLink, Facts, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging,
     PackagingLayer, SnapshotArchive, suggests_data_loss,

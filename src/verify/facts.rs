@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{Finding, LayerFormat, code, normalized, to_u64};
+use veritar_core::{Entry, Finding, LayerFormat, code, normalized, to_u64};
 use veritar_envelope::{Format, LayerReport};
 use veritar_history::{
-    ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging, PackagingLayer, SnapshotArchive,
+    ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging, PackagingLayer, ProfileTaker,
+    SnapshotArchive,
 };
 use veritar_rule::Evaluation;
 
@@ -29,6 +30,7 @@ pub(crate) fn packaging(layers: &[LayerReport], innermost: Option<Format>) -> Pa
 #[derive(Default)]
 pub(crate) struct FactCollector {
     pub(crate) census: MemberCensus,
+    pub(crate) profile: Option<Box<ProfileTaker>>,
     has_encrypted_content: bool,
     listing: Option<Box<ListingReader>>,
     inner_snapshot_archives: InnerSnapshotArchives,
@@ -40,6 +42,11 @@ pub(crate) struct FactCollector {
 impl FactCollector {
     pub(crate) fn new(is_single_file: bool) -> Self {
         Self { census: MemberCensus::new(is_single_file), ..Self::default() }
+    }
+
+    pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
+        self.census.add_entry(entry);
+        self.profile.iter_mut().for_each(|profile| profile.add_entry(entry));
     }
 
     /// Adds what the content check has found in the member at `path`.
@@ -59,7 +66,10 @@ impl FactCollector {
 
     pub(crate) fn add_listing(&mut self, bytes: &[u8]) {
         let directory = self.census.directory().to_vec();
-        self.listing.get_or_insert_default().feed(&directory, bytes, |_, name| self.census.add_unchanged(name));
+        self.listing.get_or_insert_default().feed(&directory, bytes, |_, name| {
+            self.census.add_unchanged(name);
+            self.profile.iter_mut().for_each(|profile| profile.add_unchanged(&directory, name));
+        });
     }
 
     /// Adds what the findings about the inner archive at `path` do not show.
@@ -93,6 +103,7 @@ impl FactCollector {
         census.iter_mut().for_each(|census| census.is_confidential = has_encrypted_names);
         Facts {
             census: census.map(Box::new),
+            profile: self.profile.take().filter(|_| is_complete).map(|taker| Box::new(taker.finish())),
             volatile_bytes,
             packaging: Some(packaging),
             link: if omits_files { ChainLink::Incremental } else { ChainLink::Full },

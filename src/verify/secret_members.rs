@@ -40,16 +40,18 @@ impl SecretMembers {
         }
     }
 
-    /// Ends the current member. A truncated member is reported like any other, because a partial secret also matters.
-    pub(crate) fn end(&mut self) {
+    /// Ends the current member, and returns its path if it has a secret. A truncated member is reported like any other,
+    /// because a partial secret also matters.
+    pub(crate) fn end(&mut self) -> Option<&[u8]> {
         let what = self.scanner.finish();
         if what.is_empty() {
-            return;
+            return None;
         }
         if self.secrets.members < self.max_listed {
             self.secrets.list.push(SecretMember { path: self.path.clone(), what });
         }
         self.secrets.members = self.secrets.members.saturating_add(1);
+        Some(&self.path)
     }
 
     pub(crate) fn finish(self) -> Secrets {

@@ -25,7 +25,7 @@ use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
 use crate::result::Verification;
 use crate::sidecars::add_members;
-use crate::survey::Survey;
+use crate::survey::SurveyRequest;
 use crate::verifier::{Verified, Verifier};
 
 /// Verifies `archive`, but does not say whether PAR2 files can repair it. That advice tries a repair, so the code that
@@ -113,7 +113,7 @@ fn read_without_sidecars(
     let has_write_ahead_log = archive.has_write_ahead_log;
     let backup_time = archive.backup_time;
     let named_paths = std::mem::take(&mut archive.named_paths);
-    let survey = Survey::of(std::mem::take(&mut archive.survey));
+    let survey = std::mem::take(&mut archive.survey);
 
     let reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
     let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, &named_paths, member_digests)?;
@@ -145,12 +145,12 @@ pub(crate) fn read_opened(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     manifest: Option<&BackupManifest>,
-    survey: Option<Box<Survey>>,
+    survey: SurveyRequest,
     named_paths: &[Vec<u8>],
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let mut verifier = new_verifier(&reader, options, secrets);
-    verifier.survey = survey;
+    verifier.set_survey(survey);
     if options.read.hashes.sha256 {
         verifier.recorder = reader.start_list();
     }

@@ -57,6 +57,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "options",
             "readiness",
             "alarms",
+            "details",
             "record",
             "losses",
             "registry_origin",

@@ -62,6 +62,8 @@ pub(super) struct Overrides {
     pub(super) has_solaris_holes: bool,
     /// Whether this is one volume of a multi-volume archive. Only global headers set this.
     pub(super) is_volume: bool,
+    /// The volume label of a global header, until the walk takes it.
+    pub(super) label: Option<Vec<u8>>,
     pub(super) sparse_map: PaxSparseMap,
     /// The directory listing that `tar --format=posix --listed-incremental` writes.
     pub(super) dumpdir: Option<Vec<u8>>,
@@ -278,6 +280,7 @@ impl Overrides {
             }
             if keyword == b"GNU.volume.label" {
                 self.is_volume |= is_volume_label(value);
+                self.label = Some(value.to_vec());
             }
             if let Some(name) = local_only_keyword(keyword) {
                 return report(AnomalyKind::PaxGlobalValue(name, clipped(value)));

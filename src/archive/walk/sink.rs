@@ -28,6 +28,10 @@ pub trait Sink {
     #[doc(hidden)]
     fn other_times(&mut self, _times: OtherTimes) {}
 
+    /// Receives the volume label of a tar.
+    #[doc(hidden)]
+    fn volume_label(&mut self, _label: &[u8]) {}
+
     /// Receives the metadata of the next member, and decides what happens to its content.
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction;
 

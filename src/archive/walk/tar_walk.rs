@@ -204,6 +204,9 @@ impl Walk {
             match parser.step(rest, is_end) {
                 Step::Need(bytes) => return (consumed, Next::Peek(bytes)),
                 Step::End => {
+                    if let Some(label) = parser.take_pax_label() {
+                        sink.volume_label(&label);
+                    }
                     self.report_anomalies(parser, sink);
                     return (consumed, Next::End);
                 }
@@ -355,6 +358,9 @@ impl Walk {
     /// Passes an anomaly to the sink as a finding, after up to two findings that explain its cause. A harmless anomaly
     /// is replaced by a note.
     fn report(&self, anomaly: Anomaly, sink: &mut dyn Sink) {
+        if let AnomalyKind::VolumeLabel(label, _) = &anomaly.kind {
+            sink.volume_label(label);
+        }
         let location = Location::at(self.depth, anomaly.offset);
         let location = if concerns_member(&anomaly.kind) { location.of_entry(&self.path) } else { location };
         if let Some(note) = self.damage.harmless(&anomaly.kind, &location) {

@@ -1,15 +1,15 @@
 //! Collects the facts about each backup of a series: its condition, its time and its size.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, base_name_str, escaped_short, parent_path_str};
 use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall, is_representative};
-use veritar_history::{BackupTime, ChainLink, Facts, Level, SeriesPosition, TimeSource, date_in, suggests_data_loss};
+use veritar_history::{BackupTime, SeriesPosition, TimeSource, date_in, suggests_data_loss};
 
+use super::copies::FileIdentity;
 use super::grouping::{File, Group, Member};
-use super::renamed;
+use super::levels::{self, Extent};
+use super::{links, renamed};
 use crate::options::AuditOptions;
 use crate::record::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 
@@ -32,6 +32,10 @@ pub(crate) struct Backup {
     /// The size by which backups are compared. It leaves out volatile content, if that is known.
     pub(crate) compared_bytes: Option<u64>,
     pub(crate) is_incremental: bool,
+    /// Whether it counts as a full backup, but has the content of an increment.
+    pub(super) has_only_new_files: bool,
+    /// Whether the next backup is the same file of the same run, under another name.
+    pub(super) is_copy: bool,
     pub(crate) is_deleted: bool,
     /// Whether it is deleted, and a later backup has had its path.
     pub(crate) is_replaced: bool,
@@ -41,6 +45,10 @@ pub(crate) struct Backup {
     pub(crate) machine: Option<String>,
     /// The position of the backup that an incremental backup builds on.
     pub(crate) predecessor: Option<usize>,
+    /// Whether it has the changes of the increments between its predecessor and itself.
+    pub(super) skips_increments: bool,
+    /// The name of the archive that it builds on, according to its label.
+    labelled_base: Option<String>,
     /// The place of the backup in its chain, according to its receipt.
     pub(crate) chain: Option<ChainPosition>,
     newest_member: Option<Timestamp>,
@@ -145,11 +153,12 @@ pub(crate) fn warns_of_data_loss(finding: &Finding) -> bool {
 }
 
 impl Backup {
-    fn new(member: &Member<'_>, is_unread: bool, options: &AuditOptions) -> Self {
+    fn new(member: &Member<'_>, extent: Extent, is_unread: bool, options: &AuditOptions) -> Self {
         let file = member.file;
         let (path, record) = (file.path(), file.record());
         let condition = match is_unread {
             true => Condition::Unchecked(Problem { reason: "veritar cannot read its format".to_owned(), fix: None }),
+            false if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
             false => Condition::of(file, options.fail_on_warning),
         };
         let (index, bytes) = match file {
@@ -160,15 +169,6 @@ impl Backup {
         let content_bytes = record.and_then(|record| record.accounts).map_or(bytes, |accounts| accounts.payload_bytes);
         let facts = record.map(ArchiveRecord::facts).unwrap_or_default();
         let chain = record.and_then(|record| record.receipt.as_ref()?.chain.as_deref().cloned());
-        let is_incremental = match member.dated.level {
-            // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
-            _ if chain.as_ref().is_some_and(|chain| chain.snapshot.is_some()) => {
-                chain.iter().any(|chain| chain.is_incremental)
-            }
-            Some(Level::Incremental) => true,
-            Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
-            _ => facts.link == ChainLink::Incremental || chain.iter().any(|chain| chain.is_incremental),
-        };
         Self {
             path: path.to_owned(),
             record: index,
@@ -182,20 +182,25 @@ impl Backup {
             bad_members: record.and_then(bad_members).unwrap_or_default(),
             time: member.dated.time,
             bytes,
-            is_incremental,
+            is_incremental: extent == Extent::Incremental,
+            has_only_new_files: extent == Extent::OnlyNewFiles,
+            is_copy: false,
             is_deleted: record.is_some_and(|record| record.is_deleted),
             is_replaced: file.describe().is_replaced,
             sequence: member.dated.sequence.clone(),
             machine: record.and_then(|record| record.receipt.as_ref()?.facts.get("machine").cloned()),
             predecessor: None,
+            skips_increments: false,
+            labelled_base: None,
             chain,
             newest_member: record.and_then(|record| record.newest_member),
         }
     }
 
-    /// Returns the name of the archive that this one builds on, if tar's snapshot file has shown it.
+    /// Returns the name of the archive that this one builds on, if tar's snapshot file or a label has shown it.
     pub(crate) fn confirmed_base(&self) -> Option<&str> {
-        self.chain.as_ref().filter(|chain| chain.is_confirmed)?.builds_on.last().map(String::as_str)
+        let recorded = self.chain.as_ref().filter(|chain| chain.is_confirmed).and_then(|chain| chain.builds_on.last());
+        recorded.or(self.labelled_base.as_ref()).map(String::as_str)
     }
 
     pub(crate) fn start(&self) -> Option<Timestamp> {
@@ -232,35 +237,27 @@ impl Backup {
     }
 }
 
-/// GNU tar lists excluded files as unchanged, even in a full backup. Such a backup still has most of the files.
-fn may_only_exclude_files(facts: &Facts) -> bool {
-    facts.listing.as_ref().is_some_and(|listing| listing.archived > listing.unchanged)
+/// Whether an archive is intact, and fails only because its directories have no files. That is how `tar --newer` records
+/// a night without changes.
+fn has_only_directories(record: &ArchiveRecord) -> bool {
+    let mut errors = record.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let is_harmless = |error: &Finding| error.code == code::TAR_NO_FILES.id || doubts_only_completeness(error);
+    let has_only_tree = record.inventory.is_some_and(|members| members.directories > 0 && members.content_bytes == 0);
+    has_only_tree && record.profile().is_some() && irregular_end(record).is_none() && errors.all(is_harmless)
 }
 
-/// By lowering this warning, the user accepts that even a full backup leaves files out.
-fn accepts_exclusions(options: &AuditOptions) -> bool {
-    options.severities.get(&code::TAR_INCREMENTAL) == Some(Severity::Info)
-}
-
-/// Sets the predecessor of each incremental backup. tar keeps its snapshot file on the machine that it runs on, so the
-/// backups of other machines are skipped. Only the first backup of a machine can continue the chain of another.
-fn link_increments(backups: &mut [Backup]) {
-    let mut last_by_machine = BTreeMap::new();
-    let mut last_by_name = BTreeMap::new();
-    let mut last = None;
-    // A job that overwrites an increment makes differential backups. If it does not, the listings show the gap.
-    let is_link = |(_, backup): &(usize, &mut Backup)| !(backup.is_replaced && backup.is_incremental);
-    for (position, backup) in backups.iter_mut().enumerate().filter(is_link) {
-        let last_of_any = last.replace(position);
-        let last_unattributed = last_by_machine.get(&None).copied();
-        let last_own = last_by_machine.insert(backup.machine.clone(), position);
-        if backup.is_incremental {
-            let has_own = backup.machine.is_some() && last_own.is_some();
-            let previous = if has_own { last_own.max(last_unattributed) } else { last_of_any };
-            backup.predecessor = backup.confirmed_base().and_then(|name| last_by_name.get(name).copied()).or(previous);
-        }
-        last_by_name.insert(base_name_str(&backup.path).to_owned(), position);
-    }
+/// Whether two members are the same file of the same run, such as a daily backup and its link in `weekly`.
+fn are_copies(one: &Member<'_>, other: &Member<'_>) -> bool {
+    let same_run =
+        one.end().zip(other.end()).is_some_and(|(one, other)| one.duration_since(other).as_mins().abs() < 10);
+    let same_file = one.file.record().zip(other.file.record()).is_some_and(|(one, other)| {
+        let has_same_state = (one.is_deleted, one.verdict) == (other.is_deleted, other.verdict);
+        has_same_state && one.receipt == other.receipt && FileIdentity::of(one) == FileIdentity::of(other)
+    });
+    same_run
+        && same_file
+        && parent_path_str(one.file.path()) != parent_path_str(other.file.path())
+        && one.dated.time.is_some_and(BackupTime::is_stated)
 }
 
 /// Returns the backups of a series, oldest first.
@@ -270,16 +267,16 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
     let members = || group.members.iter().filter(|member| !member.had_name_in(&options.series.ignored));
     let has_finished = members().any(|member| is_finished(&member));
     let counted: Vec<&Member<'_>> = members().filter(|member| is_finished(member) || !has_finished).collect();
-    let mut backups: Vec<Backup> = counted.iter().map(|member| Backup::new(member, group.is_unread, options)).collect();
 
-    if accepts_exclusions(options) && backups.iter().all(|backup| backup.is_incremental) {
-        let may_be_full =
-            |member: &Member<'_>| member.file.record().is_some_and(|record| may_only_exclude_files(&record.facts()));
-        if let Some((first, _)) = backups.iter_mut().zip(counted).find(|(_, member)| may_be_full(member)) {
-            first.is_incremental = false;
-        }
+    let mut backups = Vec::new();
+    for (position, (member, extent)) in counted.iter().zip(levels::extents(group, &counted, options)).enumerate() {
+        backups.push(Backup {
+            is_copy: counted.get(position + 1).is_some_and(|next| are_copies(member, next)),
+            labelled_base: levels::labelled_base(member, &counted[..position]).map(str::to_owned),
+            ..Backup::new(member, extent, group.is_unread, options)
+        });
     }
-    link_increments(&mut backups);
+    links::link_increments(&mut backups, &counted.iter().map(|member| member.file.record()).collect::<Vec<_>>());
     if !can_compare_stable_sizes(&backups) {
         backups.iter_mut().for_each(|backup| backup.compared_bytes = backup.content_bytes);
     }

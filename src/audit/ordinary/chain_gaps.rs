@@ -13,6 +13,7 @@ use veritar_core::{base_name_str, counted, escaped_short, parent_path_str, to_u6
 use veritar_history::document::{ArchiveRecord, ChainPosition};
 
 use super::backup::{Backup, Condition};
+use super::levels::is_labelled;
 
 /// This many intervals show which one is usual.
 const MIN_INTERVALS: usize = 2;
@@ -55,7 +56,7 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
             gaps.insert(position, ChainGap { is_certain: true, message: format!("{} {gap}", backup.name()) });
             continue;
         }
-        if backup.confirmed_base().is_some() {
+        if backup.confirmed_base().is_some() || backup.skips_increments {
             continue;
         }
 
@@ -95,7 +96,7 @@ fn recorded_gap(previous: &Backup, backup: &Backup) -> Option<String> {
     if let Some(gap) = backup.chain.as_ref().and_then(ChainPosition::describe_gap) {
         return Some(format!("is in a broken chain: {gap}"));
     }
-    let missing = backup.confirmed_base().filter(|name| *name != base_name_str(&previous.path))?;
+    let missing = backup.confirmed_base().filter(|name| !is_labelled(&previous.path, name))?;
     Some(format!("needs {}, which is missing", escaped_short(missing.as_bytes())))
 }
 

@@ -51,7 +51,10 @@ pub(super) fn comparable<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -
         let facts = backup.record.and_then(|index| records.get(index)).map(ArchiveRecord::facts).unwrap_or_default();
         !backup.is_incremental || facts.link == ChainLink::Incremental || facts.listing.is_some()
     };
-    backups.iter().filter(|backup| backup.condition == Condition::Intact && shows_all_files(backup)).collect()
+    backups
+        .iter()
+        .filter(|backup| backup.condition == Condition::Intact && !backup.is_copy && shows_all_files(backup))
+        .collect()
 }
 
 pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {

@@ -19,6 +19,9 @@ use crate::record::AuditedArchive as _;
 /// This many of the newest backups of a series are kept, and as many intact ones.
 const KEPT_BACKUPS: usize = 60;
 
+/// This many increments since the last full backup are kept.
+const KEPT_LINKS: usize = 1000;
+
 /// All backups of this time are kept. It is longer than a warning about a loss lasts.
 const KEPT_TIME: SignedDuration = SignedDuration::from_hours(45 * 24);
 
@@ -45,7 +48,7 @@ pub fn dispensable_records(
     };
 
     let mut dispensable = BTreeSet::new();
-    for group in grouping::group(records, options) {
+    for group in grouping::group(records, options, censuses) {
         match backup::oldest_first(&group, options).as_slice() {
             [only] if is_old(only, restore_time) => {
                 dispensable.extend(only.record.filter(|index| candidates.contains(index)).filter(is_alone));
@@ -75,6 +78,10 @@ fn dispensable_in(
     let intact = contents::comparable(backups, records);
     for index in intact.iter().rev().take(KEPT_BACKUPS).filter_map(|backup| backup.record) {
         dispensable.remove(&index);
+    }
+    // A deleted link still breaks its chain.
+    for backup in backups.iter().rev().take_while(|backup| backup.is_incremental).take(KEPT_LINKS) {
+        backup.record.iter().for_each(|index| _ = dispensable.remove(index));
     }
     // A size that has collapsed never becomes the usual one, so the backups that show the usual size are kept.
     let newest_full = backups.iter().rposition(|backup| !backup.is_incremental && backup.compared_bytes.is_some());

@@ -5,14 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::base_name_str;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{
     BackupFile, DatedBackup, had_series_name, intended_path, name_before_rejection, short_name, split_suffix, words_of,
 };
 
-use super::{SkippedFile, renamed, unread};
+use super::{SkippedFile, joins, renamed, unread};
+use crate::losses::Censuses;
 use crate::options::AuditOptions;
 
 /// The maximum length of [`Group::label`]. PostgreSQL allows 63 bytes for the name of a database that is derived from
@@ -57,12 +58,14 @@ impl<'a> File<'a> {
 }
 
 /// A file in its series.
+#[derive(Clone)]
 pub(super) struct Member<'a> {
     pub(super) file: File<'a>,
     pub(super) dated: DatedBackup,
 }
 
 /// The files of one series, oldest first.
+#[derive(Default)]
 pub(super) struct Group<'a> {
     /// The name that reports show. It is unique within an audit.
     pub(super) name: String,
@@ -74,15 +77,10 @@ pub(super) struct Group<'a> {
     pub(super) has_times_of_copy: bool,
     /// Whether all files are of a format that veritar cannot read.
     pub(super) is_unread: bool,
-    /// Present if these are only the backups of one job of the series.
-    pub(super) job: Option<JobPart>,
-}
-
-/// Says how the backups of one job relate to their series.
-pub(super) struct JobPart {
-    pub(super) series_name: String,
-    /// `--max-age` has always applied to the newest backup of a series, so the other jobs follow their own schedules.
-    pub(super) has_newest_backup: bool,
+    /// The name of the whole series, if these are only the backups of one of its jobs or databases.
+    pub(super) whole_name: Option<String>,
+    /// Whether `--max-age` does not apply, because another job has a newer backup of the same data.
+    pub(super) follows_own_schedule: bool,
 }
 
 impl<'a> Group<'a> {
@@ -95,7 +93,33 @@ impl<'a> Group<'a> {
 
     /// Returns the name of the whole series.
     pub(super) fn series_name(&self) -> &str {
-        self.job.as_ref().map_or(&self.name, |job| &job.series_name)
+        self.whole_name.as_ref().unwrap_or(&self.name)
+    }
+
+    pub(super) fn newest_path(&self) -> &'a str {
+        self.members.last().map_or("", |newest| newest.file.describe().path)
+    }
+
+    /// Whether a name or a receipt states the time of any backup.
+    pub(super) fn is_dated(&self) -> bool {
+        let is_in_name = |member: &Member<'_>| member.dated.has_dated_path || member.file.describe().receipt.is_some();
+        self.members.iter().any(is_in_name)
+    }
+
+    /// Returns the shortest time between two runs that are not attempts or copies of each other.
+    pub(super) fn shortest_interval(&self) -> Option<SignedDuration> {
+        let gaps = self.members.array_windows().filter_map(|[one, next]| Some(next.end()?.duration_since(one.end()?)));
+        gaps.filter(|gap| *gap >= SignedDuration::from_mins(30)).min()
+    }
+
+    /// Whether `pattern` is a name of the series. A `*` in it also stands for a number, so that it still applies when
+    /// one archive is left.
+    pub(super) fn matches(&self, pattern: &str) -> bool {
+        self.is_named(pattern) || pattern == joins::with_wildcards(&self.name, pattern)
+    }
+
+    pub(super) fn matches_any(&self, patterns: &[String]) -> bool {
+        patterns.iter().any(|pattern| self.matches(pattern))
     }
 
     /// Whether `name` is the name of the series, or its short form, such as `shop` for `shop-*.sql.gz`.
@@ -115,6 +139,11 @@ impl<'a> Group<'a> {
 }
 
 impl Member<'_> {
+    /// Returns the latest time at which the backup can have been made.
+    pub(super) fn end(&self) -> Option<Timestamp> {
+        self.dated.time.map(|time| time.end)
+    }
+
     fn had_name(&self, name: &str) -> bool {
         self.file.describe().receipt.is_none() && had_series_name(intended_path(self.file.describe().path), name)
     }
@@ -126,7 +155,11 @@ impl Member<'_> {
 }
 
 /// Returns all series in the order of their names.
-pub(super) fn group<'a>(records: &'a [ArchiveRecord], options: &'a AuditOptions) -> Vec<Group<'a>> {
+pub(super) fn group<'a>(
+    records: &'a [ArchiveRecord],
+    options: &'a AuditOptions,
+    censuses: Censuses<'_>,
+) -> Vec<Group<'a>> {
     let skipped = &options.series.skipped;
     let mut existing: Vec<_> =
         records.iter().filter(|record| !record.is_deleted).map(renamed::StoredArchive::from).collect();
@@ -156,7 +189,8 @@ pub(super) fn group<'a>(records: &'a [ArchiveRecord], options: &'a AuditOptions)
     groups.retain(|group| group.members.iter().any(|member| is_backup(&member.file)));
     let unread = groups_of(&others, &replaced, options).into_iter().filter(|group| unread::is_series(group, options));
     groups.extend(unread.map(|group| Group { is_unread: true, ..group }));
-    named(groups)
+    let joined = joins::join_chains(named(groups), options, censuses);
+    labelled(joined.into_iter().flat_map(joins::divide_by_database).collect())
 }
 
 /// Each group still has its key as its name.
@@ -170,12 +204,10 @@ fn groups_of<'a>(files: &[File<'a>], replaced: &BTreeMap<&str, &'a str>, options
     let all = options.grouping.series(&described, options.restore_time).into_iter();
     all.map(|series| Group {
         name: series.key,
-        label: String::new(),
         members: series.backups.into_iter().filter_map(member).collect(),
         is_declared: series.is_declared,
         has_times_of_copy: series.has_times_of_copy,
-        is_unread: false,
-        job: None,
+        ..Group::default()
     })
     .collect()
 }
@@ -192,8 +224,12 @@ fn named(mut groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
         let is_clear = uses.get(file_pattern) == Some(&1) && file_pattern.contains(char::is_alphanumeric);
         group.name = if is_clear { file_pattern } else { &group.name }.replace('#', "*");
     }
-    groups.sort_by(|first, second| first.name.cmp(&second.name));
+    groups
+}
 
+/// Sorts the series by their names, and gives each its label.
+fn labelled(mut groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
+    groups.sort_by(|first, second| first.name.cmp(&second.name));
     let mut label_uses = BTreeMap::<String, usize>::new();
     for group in &mut groups {
         let safe = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };

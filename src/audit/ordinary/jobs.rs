@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use veritar_history::ChainLink;
 use veritar_history::document::SeriesJob;
 
-use super::grouping::{Group, JobPart, Member};
+use super::grouping::{Group, Member};
 
 /// The label of a further job ends with this many digits of its identifier.
 const LABEL_DIGITS: usize = 4;
@@ -55,7 +55,8 @@ pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
             is_declared: group.is_declared,
             has_times_of_copy: group.has_times_of_copy,
             is_unread: group.is_unread,
-            job: Some(JobPart { series_name: group.name.clone(), has_newest_backup: job == newest }),
+            whole_name: Some(group.name.clone()),
+            follows_own_schedule: job != newest,
         });
     }
     groups

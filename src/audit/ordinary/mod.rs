@@ -1,8 +1,10 @@
 //! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
 //!
 //! ```text
-//! records ──► grouping ──► jobs ──► cluster_signs ──► backup ──┬─► chain_gaps ─┬─► checks
-//!                                                              └─► trends ─────┘
+//! records ──► grouping ──► joins ──► jobs ──► copies, cluster_signs ──► backup ──► checks ──► runs
+//!                                                                         ▲          ▲
+//!                                                             levels, links          chain_gaps, mounts, trends,
+//!                                                                                    frozen, lost_files
 //! ```
 //! The crate `history` defines [series and records](veritar_history#terms). A record is referred to by its index.
 
@@ -11,14 +13,23 @@ mod chain_gaps;
 mod checks;
 mod cluster_signs;
 mod contents;
+mod copies;
 mod dispensable;
+mod frozen;
 mod grouping;
 mod jobs;
+mod joins;
+mod levels;
+mod links;
+mod lost_files;
+mod mounts;
 mod renamed;
+mod runs;
 mod trends;
 mod unread;
 
 pub use dispensable::dispensable_records;
+pub use lost_files::COMPARED_BACKUPS;
 pub use renamed::include_replaced_archives;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,9 +38,10 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{Loss, strays};
+use veritar_history::{ItemKind, Loss, strays};
 
-use crate::alarms::is_alarming_in_series;
+use crate::alarms::{is_alarming_in_series, warns_of_loss};
+use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::options::{AuditOptions, SeriesOptions, SkippedFile};
 use crate::readiness::Readiness;
@@ -85,7 +97,7 @@ impl SeriesAudit {
 
     /// Whether a counted series has a warning that someone should see even if the audit is ready.
     pub(crate) fn needs_attention(&self) -> bool {
-        self.counted().iter().flat_map(|series| &series.findings).any(is_alarming_in_series)
+        self.counted().iter().any(|series| series.alarms().next().is_some())
     }
 
     pub(crate) fn left_out(&self) -> impl Iterator<Item = &str> {
@@ -102,6 +114,10 @@ pub struct Series {
     pub verdict: Readiness,
     /// The findings about the series, such as a missing backup.
     pub findings: Vec<Finding>,
+    /// The positions in `findings` of the warnings that a quiet audit has printed often enough for now.
+    pub(crate) postponed: BTreeSet<usize>,
+    /// Whether the next backup seems to be running.
+    is_being_written: bool,
     /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
     label: String,
     /// All backups, including deleted ones, oldest first.
@@ -135,6 +151,39 @@ impl Series {
             bytes: self.newest().map_or(0, |newest| newest.bytes),
             ..ArchiveRecord::default()
         }
+    }
+
+    /// Returns the findings that a quiet audit prints.
+    pub(crate) fn alarms(&self) -> impl Iterator<Item = &Finding> {
+        let has_errors = self.findings.iter().any(|finding| finding.severity == Severity::Error);
+        let fails_on_warnings = self.verdict != Readiness::Ready && !has_errors;
+        let is_printed = move |(position, finding): &(usize, &Finding)| match finding.severity {
+            Severity::Error => true,
+            Severity::Warning => {
+                fails_on_warnings || (is_alarming_in_series(finding) && !self.postponed.contains(position))
+            }
+            Severity::Info => false,
+        };
+        self.findings.iter().enumerate().filter(is_printed).map(|(_, finding)| finding)
+    }
+
+    /// Returns the position of each warning that may be postponed, with a text that is the same while it lasts.
+    pub(crate) fn lasting_warnings(&self) -> Vec<(usize, String)> {
+        let newest = self.newest().map(Backup::name).unwrap_or_default();
+        let describe = |(position, finding): (usize, &Finding)| {
+            let may_last =
+                finding.severity == Severity::Warning && is_alarming_in_series(finding) && !warns_of_loss(finding);
+            // This message has an age, and any other change of a message is news.
+            let detail = if *finding.code == code::AUDIT_REHEARSAL_OLD { "" } else { &finding.message };
+            may_last.then(|| (position, format!("{} {} {}", self.name, finding.code.id, detail.replace(&newest, ""))))
+        };
+        self.findings.iter().enumerate().filter_map(describe).collect()
+    }
+
+    /// Adds a finding that comes from a comparison with other series.
+    fn add(&mut self, finding: Finding, options: &AuditOptions) {
+        self.findings.push(options.severities.apply(finding));
+        self.verdict = self.verdict.max(Readiness::of(&self.findings, options.fail_on_warning));
     }
 
     pub(crate) fn existing(&self) -> impl DoubleEndedIterator<Item = &Backup> {
@@ -238,13 +287,15 @@ pub(crate) struct AllSeries<'a> {
 }
 
 impl<'a> AllSeries<'a> {
-    pub(crate) fn new(records: &'a [ArchiveRecord], options: &'a AuditOptions) -> Self {
+    pub(crate) fn new(records: &'a [ArchiveRecord], options: &'a AuditOptions, censuses: Censuses<'_>) -> Self {
         let with_sign = |group| {
             let sign = cluster_signs::find(&group);
             (group, sign)
         };
         let mut groups: Vec<_> =
-            grouping::group(records, options).into_iter().flat_map(jobs::divide).map(with_sign).collect();
+            grouping::group(records, options, censuses).into_iter().flat_map(jobs::divide).collect();
+        copies::exempt_occasional(&mut groups, options);
+        let mut groups: Vec<_> = groups.into_iter().map(with_sign).collect();
         groups.sort_by(|(first, _), (second, _)| first.name.cmp(&second.name));
         let is_overruled = |group: &Group<'_>| options.series.not_clusters.iter().any(|name| group.is_meant_by(name));
         let is_about_cluster = options.requires_cluster()
@@ -269,14 +320,15 @@ impl<'a> AllSeries<'a> {
 
     /// Checks each series that is not just the backups of a cluster. `has_cluster` says whether the audit has found
     /// one.
-    pub(crate) fn audit(&self, has_cluster: bool, censuses: Censuses<'_>) -> SeriesAudit {
+    pub(crate) fn audit(&self, has_cluster: bool, details: &dyn Details) -> SeriesAudit {
         let options = self.options;
         let expects_cluster = has_cluster || options.requires_cluster();
         let mut audit =
             SeriesAudit { are_counted: options.series.counts_all || !expects_cluster, ..SeriesAudit::default() };
 
         let is_cluster_certain = self.groups.iter().any(|(_, sign)| matches!(sign, Some(ClusterSign::Proof(_))));
-        let aliases = renamed::aliases(self.groups.iter().map(|(group, _)| group));
+        let audited = self.groups.iter().map(|(group, _)| group).filter(|group| self.why_left_out(group).is_none());
+        let aliases = copies::aliases(&audited.collect::<Vec<_>>());
         for (group, sign) in &self.groups {
             let is_in_cluster = |(index, record): (usize, &ArchiveRecord)| self.is_in_cluster(index, record);
             if !is_cluster_certain && group.records().any(is_in_cluster) {
@@ -288,7 +340,7 @@ impl<'a> AllSeries<'a> {
             let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
             match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
                 Some(reason) => audit.left_out.push((group.name.clone(), reason)),
-                None => match checks::check_series(group, *sign, self.records, options, censuses) {
+                None => match checks::check_series(group, *sign, self.records, options, details) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
                         audit.left_out.push((
                             series.name,
@@ -299,6 +351,7 @@ impl<'a> AllSeries<'a> {
                 },
             }
         }
+        self.report_incomplete_runs(&mut audit.listed, details);
         self.warn_of_strays(&mut audit.listed);
         self.warn_of_broad_acceptances(&mut audit.listed);
 
@@ -320,7 +373,29 @@ impl<'a> AllSeries<'a> {
         let names = options.series.ignored.iter().chain(&options.series.not_clusters);
         let is_known = |name: &&String| self.groups.iter().any(|(group, _)| group.is_meant_by(name));
         audit.unknown_names = names.filter(|name| !is_known(name)).cloned().collect();
+        let is_unused = |name: &&String| !self.groups.iter().any(|(group, _)| group.matches(name));
+        audit.unknown_names.extend(options.series.incremental.iter().filter(is_unused).cloned());
         audit
+    }
+
+    fn report_incomplete_runs(&self, listed: &mut [Series], details: &dyn Details) {
+        for run in runs::incomplete(listed, self.options.restore_time) {
+            let witness = escaped_short(listed[run.witness].name.as_bytes());
+            let series = &mut listed[run.missing];
+            let is_reported = series.findings.iter().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
+            let Some(newest) = series.newest().filter(|_| !is_reported) else { continue };
+
+            let census = newest.record.and_then(|index| details.census(index)).unwrap_or_default();
+            let has_database = census.items.values().any(|item| item.kind == ItemKind::Database && item.amount() > 0);
+            let may_skip_a_run = self.options.max_age.is_some_and(|limit| limit.as_secs() >= 2 * run.interval);
+            let severity = if has_database && !may_skip_a_run { Severity::Error } else { Severity::Warning };
+
+            let (date, name) = (run.time.strftime("%Y-%m-%d"), escaped_short(series.name.as_bytes()));
+            let message = format!("the run of {date} wrote {witness}, but unlike the three runs before, not {name}");
+            let fix = Some(format!("{} {}", code::AUDIT_RUN_INCOMPLETE.fix, checks::how_to_ignore(&series.name)));
+            let finding = Finding::new(&code::AUDIT_RUN_INCOMPLETE, Location::whole(), message);
+            series.add(Finding { fix, severity, ..finding }, self.options);
+        }
     }
 
     /// Adds a warning to the oldest of each set of similar files that could not be grouped.
@@ -349,12 +424,7 @@ impl<'a> AllSeries<'a> {
                 escaped_short(series.name.as_bytes()),
                 found.indexes.len()
             );
-            series.findings.push(self.options.severities.apply(Finding::new(
-                &code::AUDIT_UNGROUPED,
-                Location::whole(),
-                message,
-            )));
-            series.verdict = series.verdict.max(Readiness::of(&series.findings, self.options.fail_on_warning));
+            series.add(Finding::new(&code::AUDIT_UNGROUPED, Location::whole(), message), self.options);
         }
     }
 
@@ -370,8 +440,7 @@ impl<'a> AllSeries<'a> {
         for series in listed {
             for hidden in std::mem::take(&mut series.hidden_losses) {
                 if hidden.is_new || series_by_item.get(&hidden.accepted.item).is_some_and(|names| names.len() > 1) {
-                    series.findings.push(self.options.severities.apply(hidden.warning));
-                    series.verdict = series.verdict.max(Readiness::of(&series.findings, self.options.fail_on_warning));
+                    series.add(hidden.warning, self.options);
                 }
             }
         }

@@ -1,20 +1,20 @@
 //! Recognises files that belong to a series although their names differ from those of its archives.
 //!
-//! A job may write `shop.sql.gz.tmp` before it renames the file, or link `latest.sql.gz` to the newest archive.
+//! A job may write `shop.sql.gz.tmp` before it renames the file.
 //! Ransomware turns `shop.sql.gz` into `shop.sql.gz.locked`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_archive::FileName;
-use veritar_core::{base_name_str, parent_path_str};
+use veritar_core::base_name_str;
 use veritar_history::document::{ArchiveRecord, is_much_smaller};
 use veritar_history::{final_path, words_of};
 use veritar_io::ArchivePath;
 use veritar_verify::FoundArchives;
 
 use super::SkippedFile;
-use super::grouping::{File, Group};
+use super::grouping::File;
 
 /// The suffixes of logs, listings, checksums, signatures and other files that only describe an archive.
 const DESCRIBING_SUFFIXES: [&str; 26] = [
@@ -48,9 +48,6 @@ const DESCRIBING_SUFFIXES: [&str; 26] = [
 
 /// A file that has changed within this time may still be open for writing.
 const WRITING_TIME: SignedDuration = SignedDuration::from_mins(10);
-
-/// Words in the name of a link to the newest archive, or in the name of its directory.
-const ALIAS_WORDS: [&str; 4] = ["latest", "last", "current", "newest"];
 
 /// Whether a file was modified so recently that its job may still be running.
 fn may_be_open(modified: Option<Timestamp>, now: Timestamp) -> bool {
@@ -150,42 +147,6 @@ fn pattern(path: &str) -> (String, &str) {
 fn without_suffixes(path: &str) -> impl Iterator<Item = &str> {
     let name_start = path.len() - base_name_str(path).len();
     path.rmatch_indices('.').take_while(move |(dot, _)| *dot > name_start).filter_map(|(dot, _)| path.get(..dot))
-}
-
-/// Finds the series that are only a link such as `latest.sql.gz`, or a copy in a directory such as `latest`. Returns
-/// the record index of each alias, with that of the original in another series.
-pub(super) fn aliases<'a>(groups: impl Iterator<Item = &'a Group<'a>>) -> BTreeMap<usize, usize> {
-    let mut candidates = Vec::new();
-    let mut originals = BTreeMap::<u64, Vec<(usize, &ArchiveRecord)>>::new();
-    for group in groups {
-        for (index, record) in group.records().filter(|(_, record)| !record.is_deleted) {
-            if !has_alias_word(&record.source) {
-                originals.entry(record.bytes).or_default().push((index, record));
-            } else if group.members.iter().filter(|member| !member.file.describe().is_replaced).count() == 1 {
-                candidates.push((index, record));
-            }
-        }
-    }
-
-    let with_original = |(index, alias): (usize, &ArchiveRecord)| {
-        let same_size = originals.get(&alias.bytes)?;
-        let (original, _) = same_size.iter().find(|(_, original)| is_same_archive(alias, original))?;
-        Some((index, *original))
-    };
-    candidates.into_iter().filter_map(with_original).collect()
-}
-
-fn has_alias_word(path: &str) -> bool {
-    let names = [base_name_str(path), base_name_str(parent_path_str(path))];
-    let mut words = names.into_iter().flat_map(|name| name.split(|letter: char| !letter.is_ascii_alphanumeric()));
-    words.any(|word| ALIAS_WORDS.iter().any(|known| known.eq_ignore_ascii_case(word)))
-}
-
-/// Compares two archives of the same size. A link has the time of its original, and a copy has its name.
-fn is_same_archive(alias: &ArchiveRecord, original: &ArchiveRecord) -> bool {
-    let has_same_time = alias.modified.is_some() && alias.modified == original.modified;
-    let has_same_name = base_name_str(&alias.source) == base_name_str(&original.source);
-    alias.verdict == original.verdict && (has_same_time || has_same_name)
 }
 
 /// Whether a file is the temporary file of a job that may still be running.

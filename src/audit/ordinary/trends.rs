@@ -61,7 +61,9 @@ struct Sample {
 pub(super) fn sizes(backups: &[Backup]) -> Trend {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let samples = full.filter_map(|(position, backup)| {
-        Some(Sample { position, value: backup.compared_bytes?, time: backup.start() })
+        // Without a time, the size of what may be an increment never becomes the usual one.
+        let time = backup.start().filter(|_| !backup.has_only_new_files);
+        Some(Sample { position, value: backup.compared_bytes?, time })
     });
     follow(samples, is_much_smaller)
 }

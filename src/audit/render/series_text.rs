@@ -1,5 +1,6 @@
 //! Writes the series of an audit as text: their newest backups, their findings and their restore steps.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -9,6 +10,7 @@ use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
 use super::{AuditTextOptions, Explained, styled, word, write_restore_step};
+use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
 use crate::ordinary::Series;
 use crate::ordinary::{Backup, Condition};
@@ -25,20 +27,28 @@ pub(crate) fn write_series(
     records: &[ArchiveRecord],
     options: AuditTextOptions,
 ) -> io::Result<()> {
-    let counted = audit.series.counted();
-    let is_brief = options.is_brief(out);
+    let mut shown: Vec<&Series> = audit.series.counted().iter().collect();
+    if options.is_quiet {
+        shown.retain(|series| series.verdict != Readiness::Ready || series.alarms().next().is_some());
+        shown.sort_by_key(|series| Reverse((series.verdict, series.alarms().any(warns_of_loss))));
+    }
     let mut explained = Explained::new();
-    for series in counted {
+    for series in &shown {
         write_status(out, series, audit, records)?;
-        write_findings(out, series, is_brief, &mut explained)?;
+        write_findings(out, series, options, &mut explained)?;
         if let Some(loss) = series.loss(audit.options.restore_time) {
             out.headline(&format!("{YELLOW}A restore loses{YELLOW:#} "), &format!("{loss}."))?;
         }
         writeln!(out)?;
     }
-    if options.has_steps {
-        let mut names = DatabaseNames::default();
-        counted.iter().try_for_each(|series| write_steps(out, series, audit, records, &mut names))?;
+    shown.retain(|series| options.has_steps_for(series.verdict));
+    if options.is_quiet && shown.len() > 1 {
+        return out.prose("", "Run the audit without --quiet to get the restore steps.");
+    }
+    let mut names = DatabaseNames::default();
+    shown.iter().try_for_each(|series| write_steps(out, series, audit, records, &mut names))?;
+    if options.is_quiet && audit.series.guessed_clusters.is_empty() {
+        return Ok(());
     }
 
     if !audit.series.are_counted {
@@ -120,11 +130,13 @@ fn write_backup(out: &mut dyn TextWriter, label: &str, backup: &Backup) -> io::R
 fn write_findings<'a>(
     out: &mut dyn TextWriter,
     series: &'a Series,
-    is_brief: bool,
+    options: AuditTextOptions,
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
-    for severity in [Severity::Error, Severity::Warning, Severity::Info] {
-        for finding in series.findings.iter().filter(|finding| finding.severity == severity) {
+    let is_brief = options.is_brief(out) && !options.is_quiet;
+    let findings: Vec<_> = if options.is_quiet { series.alarms().collect() } else { series.findings.iter().collect() };
+    for severity in Severity::ALL {
+        for finding in findings.iter().filter(|finding| finding.severity == severity) {
             write_message(out, finding)?;
             // The audit's own warnings are rare and need action. Those of an archive tend to recur every night.
             let is_important = severity == Severity::Error

@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{counted, counted_as, escaped, escaped_message, human_bytes, human_duration};
+use veritar_core::{counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, human_duration};
 use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
 use super::series_text::write_series;
+use crate::alarms::{is_alarming_in_cluster, warns_of_loss};
 use crate::assessment::Audit;
 use crate::cluster::BackupSet;
 use crate::readiness::Readiness;
@@ -20,6 +21,9 @@ use crate::render::parts::{TIME_FORMAT, write_parts};
 
 /// The report names at most this many archives whose verification crashed, and as many that have no result yet.
 const MAX_UNVERIFIED: usize = 20;
+
+/// The summary line names at most this many series with each verdict.
+const MAX_NAMED_SERIES: usize = 5;
 
 /// The `why` and `fix` texts that the report has already printed. Clusters often share them, so each is printed once.
 pub(crate) type Explained<'a> = BTreeSet<(&'a str, &'a str)>;
@@ -33,9 +37,15 @@ pub struct AuditTextOptions {
     pub is_verbose: bool,
     /// Whether to suggest options that `veritar audit` has, but `veritar restore` lacks.
     pub has_audit_hints: bool,
+    /// Whether to write only the clusters, series and findings that need attention.
+    pub is_quiet: bool,
 }
 
 impl AuditTextOptions {
+    pub(crate) fn has_steps_for(&self, verdict: Readiness) -> bool {
+        self.has_steps && !(self.is_quiet && verdict == Readiness::Ready)
+    }
+
     pub(crate) fn is_brief(&self, out: &dyn TextWriter) -> bool {
         !self.is_verbose && out.width().is_some()
     }
@@ -46,7 +56,7 @@ impl AuditTextOptions {
 /// # Errors
 /// The output could not be written.
 pub fn write_audit(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
-    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: true };
+    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: true, is_quiet: false };
     write_audit_with(out, audit, records, options)
 }
 
@@ -69,6 +79,7 @@ pub fn write_audit_with(
 
     match &audit.sets[..] {
         [] => {}
+        sets if options.is_quiet && !sets.iter().any(needs_attention) => {}
         [set] => write_only_cluster(out, set, records, options)?,
         sets => write_clusters(out, sets, records, options)?,
     }
@@ -79,9 +90,11 @@ pub fn write_audit_with(
     }
     write_unverified(out, records)?;
     write_unidentified(out, audit, records)?;
-    write_ignored(out, audit)?;
+    if !options.is_quiet {
+        write_ignored(out, audit)?;
+    }
 
-    if options.has_audit_hints {
+    if options.has_audit_hints && !options.is_quiet {
         audit.not_checked().iter().try_for_each(|sentence| out.prose("", sentence))?;
     }
     match &audit.sets[..] {
@@ -89,10 +102,14 @@ pub fn write_audit_with(
             // After any other verdict, the age would read like its reason.
             let age = if audit.verdict == Readiness::Ready { describe_age(set, audit, records) } else { None };
             let age = age.map(|age| format!(": {age}")).unwrap_or_default();
-            out.headline("", &format!("{} 1 cluster{age}", styled(audit.verdict)))
+            out.headline("", &format!("{} 1 cluster{age}{}", styled(audit.verdict), problems(audit)))
         }
         _ => out.headline("", &total),
     }
+}
+
+fn needs_attention(set: &BackupSet) -> bool {
+    set.verdict != Readiness::Ready || set.findings.iter().any(is_alarming_in_cluster)
 }
 
 /// Says how old the oldest archive of a set is at the time of the restore.
@@ -118,7 +135,7 @@ fn write_only_cluster(
     writeln!(out)?;
 
     let can_restore = !set.to_restore.is_empty();
-    let has_steps = can_restore && options.has_steps;
+    let has_steps = can_restore && options.has_steps_for(set.verdict);
     let losses = if can_restore { set.losses(records) } else { Vec::new() };
     write_restore_losses(out, &losses)?;
     if has_steps {
@@ -250,7 +267,29 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     let worst = of_sets.iter().chain(&of_series).copied().max();
     let reason = worst.and_then(|worst| why_undecided(audit, worst, records));
     let reason = reason.map(|reason| format!(", but {reason}")).unwrap_or_default();
-    format!("{} {}{reason}", styled(audit.verdict), totals.join("; "))
+    format!("{} {}{reason}{}", styled(audit.verdict), totals.join("; "), problems(audit))
+}
+
+/// Returns the end of the summary line, which names the series that are not ready and counts the losses.
+fn problems(audit: &Audit) -> String {
+    let mut text = String::new();
+    let all_series = audit.series.counted();
+    for verdict in [Readiness::NotReady, Readiness::Undecided] {
+        let affected = || all_series.iter().filter(|series| series.verdict == verdict);
+        let names: Vec<_> =
+            affected().take(MAX_NAMED_SERIES).map(|series| escaped_short(series.name.as_bytes())).collect();
+        match affected().count() - names.len() {
+            _ if names.is_empty() => {}
+            0 => text += &format!("; {}: {}", word(verdict), names.join(", ")),
+            more => text += &format!("; {}: {} and {more} more", word(verdict), names.join(", ")),
+        }
+    }
+    let of_series = all_series.iter().flat_map(|series| &series.findings);
+    let findings = audit.sets.iter().flat_map(|set| &set.findings).chain(of_series);
+    match findings.filter(|finding| warns_of_loss(finding)).count() {
+        0 => text,
+        count => format!("{text}; {} about lost data", counted(count, "warning")),
+    }
 }
 
 /// Counts each verdict, as in `2 ready, 1 not ready`.

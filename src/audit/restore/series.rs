@@ -19,6 +19,9 @@ const OLD_SQLITE_LOGS: &str = "Before you put an SQLite file in its place, stop 
     aside together with its -wal, -shm and -journal files. SQLite would apply them to the restored file, and damage it. \
     If the restored file has such files of its own, keep them with it.";
 
+const NO_DELETIONS: &str = "These increments do not record deletions, so files that were deleted or renamed since the \
+    full backup come back.";
+
 /// Returns the steps that restore `archives`, which are a full backup and any incremental backups after it.
 ///
 /// `label` names the new directory and databases. `secret_options` are the options that decrypt the archives.
@@ -168,6 +171,7 @@ impl Plan<'_> {
         let increments = counted(increments.len(), "incremental backup");
         PlannedRestoreStep {
             action: format!("Extract the full backup and {increments} into a new directory"),
+            warning: full.facts().listing.is_none().then_some(NO_DELETIONS),
             needs: self.needs(),
             commands: vec![command],
             ..PlannedRestoreStep::default()

@@ -22,6 +22,7 @@ mod history;
 mod inputs;
 mod moves;
 mod partition;
+mod reminders;
 mod storage;
 mod traces;
 
@@ -89,6 +90,8 @@ pub struct Results {
     settings: String,
     /// The patterns of files that are left out of directories.
     exclude: Vec<String>,
+    /// The files that the profile of a stored result must have looked for.
+    watched: Vec<String>,
     /// The path of the verified archive inside each file.
     inside: Vec<Vec<u8>>,
     /// Whether the passphrase comes from a source such as a command, and so may differ between runs.
@@ -182,6 +185,7 @@ impl Results {
             checksums,
             settings: inputs::settings(options, reading),
             exclude: reading.exclude.to_vec(),
+            watched: Vec::new(),
             inside: reading.inside.to_vec(),
             has_changing_secret: reading.has_changing_secret,
             role,
@@ -189,6 +193,12 @@ impl Results {
             error: FirstError::default(),
             seen: Mutex::default(),
         })
+    }
+
+    /// Makes this run verify an archive again if its stored result says nothing about one of the `watched` files.
+    #[must_use]
+    pub fn watching(self, watched: &[String]) -> Self {
+        Self { watched: watched.to_vec(), ..self }
     }
 
     /// Decides whether this run should verify an archive now and, if so, claims it. `is_idle` says that the run is
@@ -287,8 +297,9 @@ impl Results {
         entry.attempts -= 1;
         if self.version(archive).is_ok_and(|version| version == entry.version) {
             entry.time = Timestamp::now();
-            entry.has_history = self.add_to_history(archive, report);
-            entry.archive = Some(report.clone());
+            let report = without_secret_names(report.clone());
+            entry.has_history = self.add_to_history(archive, &report);
+            entry.archive = Some(report);
         }
         self.write(archive, &entry);
     }
@@ -369,6 +380,10 @@ impl Results {
             // The verification never finished. That is final once the archive has been given up.
             return entry.attempts >= MAX_ATTEMPTS;
         };
+        let lacks_watched = archive.profile().is_some_and(|profile| !profile.essentials.has_watched(&self.watched));
+        if lacks_watched && self.role != Role::Merge {
+            return false;
+        }
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
         // A recent result of a shared audit is reused even if it would otherwise be verified again.
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
@@ -495,6 +510,16 @@ impl ResultEntry {
         };
         Some(ArchiveRecord { source: archive.name(), verified: Some(self.time), ..report })
     }
+}
+
+/// Removes the names of single files from the record of an encrypted archive. Its encrypted list of members has them.
+fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
+    if record.packaging().is_encrypted()
+        && let Some(profile) = record.facts.as_mut().and_then(|facts| facts.profile.as_mut())
+    {
+        profile.essentials.forget_names();
+    }
+    record
 }
 
 /// Returns the record for an archive that has no verdict.

@@ -68,6 +68,19 @@ pub(crate) struct Audit {
     /// if the word means something else, as in drone-swarm. This option can be repeated.
     #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) not_cluster: Vec<String>,
+    /// Treat archives with only new files as increments
+    ///
+    /// Give the name of a series whose job makes incremental backups, although neither their names nor their content
+    /// say so. Without this option, such an archive counts as a full backup that has lost its data. This option can be
+    /// repeated.
+    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
+    pub(crate) incremental: Vec<String>,
+    /// Treat a series or an archive as full backups
+    ///
+    /// Use this option if veritar takes a full backup for an increment, for example because it is named acme-inc. Give
+    /// the name of the series, or the file name of one archive. This option can be repeated.
+    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
+    pub(crate) full: Vec<String>,
     /// Maximum age of the newest backups
     ///
     /// A series is not ready if its newest backup is older than this. The same applies to each part of a cluster. Give
@@ -220,6 +233,8 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.series.counts_all = args.all_series;
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
+    options.series.incremental = args.incremental.iter().filter(|name| !name.is_empty()).cloned().collect();
+    options.series.full.clone_from(&args.full);
     options.series.secret_options = typed_secret_options(&args.reading.keys);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {

@@ -172,10 +172,10 @@ pub(crate) struct ItemArgs {
     /// environment or `[common]` never permits a deletion.
     #[arg(long, value_name = "NAME", env = "VERITAR_ACCEPT_LOSS", help_heading = "Checks", hide_short_help = true)]
     accept_loss: Vec<String>,
-    /// Report the loss of a directory or table although it looks temporary (repeatable)
+    /// Report the loss of a file, or of an item that looks temporary (repeatable)
     ///
     /// veritar normally ignores caches, logs, sessions and queues. Give the path in the archive, such as `app/logs`, or
-    /// `shop.sql/audit_log` for a table.
+    /// `shop.sql/audit_log` for a table. Only an audit watches single files.
     #[arg(long, value_name = "NAME", env = "VERITAR_WATCH_ITEM", help_heading = "Checks", hide_short_help = true)]
     watch_item: Vec<String>,
 }

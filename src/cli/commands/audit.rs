@@ -10,7 +10,7 @@ use veritar_audit::{
     add_receipts, add_times, audit_document, audit_with, dispensable_records, ended_and_deleted, ended_and_rejected,
     summarize, without_rejected, write_audit, write_audit_with, write_audited_archives,
 };
-use veritar_core::escaped;
+use veritar_core::{KnownSecrets, escaped};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
 use veritar_io::ArchivePath;
 use veritar_report::{
@@ -23,6 +23,7 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::restore_options;
 use crate::cli::args::{VerdictFormat, options};
+use crate::cli::read::audit_members::{AuditDetails, HeldLists};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
 use crate::cli::reports::{Reports, current_directory, pipeline_writer, write_evidence};
@@ -71,14 +72,15 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let inputs = Inputs::of_audit(args, &found.paths);
-    let reports = Reports::new(&args.reports, &inputs)?;
+    let mut reports = Reports::new(&args.reports, &inputs)?;
     if found.paths.iter().any(audit_run::is_json) {
         check_use_of_json_reports(args, &reports)?;
     }
 
     let started = Timestamp::now();
     let mut packed = PackedRecords::default();
-    let verified = verify(args, &found.paths, verifying, results.as_ref(), signals.as_ref(), &mut packed)?;
+    let run = (!args.merge).then(|| prepare_run(args, &found, verifying, results.as_ref())).transpose()?;
+    let verified = verify(args, &found.paths, run.as_ref(), results.as_ref(), signals.as_ref(), &mut packed)?;
     if let Some(signal) = signals.and_then(|signals| signals.received()) {
         return Ok(Exit::Signal(signal));
     }
@@ -125,7 +127,12 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     add_times(&mut records, &auditing);
     auditing.series.ended = ended_and_deleted(&records);
     auditing.series.ended.extend(ended_and_rejected(&auditing.series.skipped));
-    let mut audit = audit_with(&records, &auditing, &|index| packed.census(index));
+    let archives: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
+    let members = &|name: &str| match &run {
+        Some(run) => run.members(archives.get(name)?),
+        None => audit_run::stored_members(results.as_ref()?, archives.get(name)?, &mut KnownSecrets::default()),
+    };
+    let mut audit = audit_with(&records, &auditing, &AuditDetails { records: &records, packed: &packed, members });
     if let Some(results) = &results {
         let candidates = forgettable.keys().copied().collect();
         let dispensable = dispensable_records(&records, &candidates, &auditing, &|index| packed.census(index));
@@ -143,7 +150,16 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
     }
 
-    let text = AuditTextOptions { has_steps: !args.no_steps, is_verbose: args.verbose, has_audit_hints: true };
+    let is_quiet = args.reading.effort.quiet && reports.format == VerdictFormat::Text;
+    if let Some(results) = results.filter(|_| is_quiet) {
+        results.postpone_known_warnings(&mut audit, &args.paths);
+    }
+    let text = AuditTextOptions {
+        has_steps: !args.no_steps,
+        is_verbose: args.verbose,
+        has_audit_hints: true,
+        is_quiet: false,
+    };
     let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
     let mut errors: Vec<_> = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
     let unread_history = |unread| CliError::InputOutput(format!("failed to read {unread}; it may show a loss"));
@@ -151,9 +167,10 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
         if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
-    let is_all_well = audit.verdict == Readiness::Ready && !audit.needs_attention();
-    let is_silent = args.reading.effort.quiet && reports.format == VerdictFormat::Text && is_all_well;
-    Ok(reports.finish(verdict, is_silent, errors, |out, format, key| document.write(out, format, key)))
+    if is_quiet && (audit.verdict != Readiness::Ready || audit.needs_attention()) {
+        reports.print(|out| write_audit_with(out, &audit, &records, AuditTextOptions { is_quiet, ..text }));
+    }
+    Ok(reports.finish(verdict, is_quiet, errors, |out, format, key| document.write(out, format, key)))
 }
 
 /// Removes the archives that `veritar backup` has rejected from `found`. Returns these and the files that do not look
@@ -202,7 +219,22 @@ fn open_results(
 ) -> Result<Results, CliError> {
     let inside = options::inside(&args.reading);
     let settings = read_settings(&args.reading.keys, &inside, &args.search.exclude);
-    Ok(Results::open(destination, role, verifying, &settings)?)
+    Ok(Results::open(destination, role, verifying, &settings)?.watching(&args.items.choices().watched))
+}
+
+fn prepare_run(
+    args: &AuditArgs,
+    found: &FoundArchives,
+    options: VerifyOptions,
+    results: Option<&Arc<Results>>,
+) -> Result<Arc<AuditRun>, CliError> {
+    let from_stdin = found.paths.iter().any(ArchivePath::is_standard_input);
+    let run = AuditRun::new(&args.reading, from_stdin, options, Arc::clone(found.exclusions()), results)?;
+    let held_lists = match results {
+        Some(_) => HeldLists::default(),
+        None => HeldLists::for_newest(&found.paths, &args.search.groups.grouping()),
+    };
+    Ok(Arc::new(run.comparing_files(args.items.choices().watched, held_lists)))
 }
 
 /// Obtains a result for each archive, by verifying it or from stored results and JSON reports. The results are packed
@@ -210,7 +242,7 @@ fn open_results(
 fn verify(
     args: &AuditArgs,
     paths: &[ArchivePath],
-    options: VerifyOptions,
+    run: Option<&Arc<AuditRun>>,
     results: Option<&Arc<Results>>,
     signals: Option<&Signals>,
     packed: &mut PackedRecords,
@@ -224,14 +256,7 @@ fn verify(
     }
 
     let mut audited: Vec<Option<PackedRecord>> = archives.iter().map(|_| None).collect();
-    if let Some(results) = results
-        && args.merge
-    {
-        audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
-    } else {
-        let from_stdin = archives.iter().any(ArchivePath::is_standard_input);
-        let exclusions = Arc::clone(search::prepare(&args.search, &args.paths, &[])?.exclusions());
-        let run = AuditRun::new(&args.reading, from_stdin, options, exclusions, results)?;
+    if let Some(run) = run {
         run.verify(&archives, &args.reading.effort, signals, |index, attempt| {
             if let AuditAttempt::Verified(report) | AuditAttempt::Known(report) = attempt
                 && let Some(slot) = audited.get_mut(index)
@@ -239,6 +264,8 @@ fn verify(
                 *slot = Some(packed.pack(report));
             }
         });
+    } else if let Some(results) = results {
+        audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
     }
 
     // A result for the archive itself replaces an earlier report about it.

@@ -130,7 +130,8 @@ impl Describer {
             return Ok(Some(shown));
         }
 
-        let outcomes = self.batch.verify_one(path, entry.as_ref(), threads, progress).outcomes?;
+        let outcomes =
+            self.batch.verify_one(path, entry.as_ref().map(|entry| entry.target()), threads, progress).outcomes?;
         // With `--inside`, a problem of an outer archive comes first.
         let Some(deciding) = outcomes.iter().find(|outcome| outcome.verdict != Verdict::Pass).or(outcomes.last())
         else {

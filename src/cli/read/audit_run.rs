@@ -7,12 +7,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_audit::{AuditedArchive as _, OverviewSettings, Partition, Results, Start};
+use veritar_audit::{AuditedArchive as _, CatalogEntry, OverviewSettings, Partition, Results, Start};
+use veritar_core::SecretProvider;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, Summary, archive_record};
-use veritar_verify::{Exclusions, FoundArchives, Progress, SurveyRequest, VerifyOptions};
+use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
 
+use super::audit_members::HeldLists;
 use super::batch::{Batch, for_each_archive};
 use super::search;
 use crate::cli::args::audit::Audit;
@@ -37,6 +39,7 @@ pub(crate) struct AuditRun {
     results: Option<Arc<Results>>,
     /// Present if the overview of each intact archive is stored for `veritar show`.
     overview: Option<OverviewSettings>,
+    held_lists: HeldLists,
 }
 
 /// The result of trying to verify one archive.
@@ -66,7 +69,7 @@ impl AuditRun {
         options: VerifyOptions,
         exclusions: Arc<Exclusions>,
         results: Option<&Arc<Results>>,
-    ) -> Result<Arc<Self>, CliError> {
+    ) -> Result<Self, CliError> {
         let secrets = SharedSecrets::new(Secrets::gather(&typed.keys, from_stdin)?);
         let archives = Vec::new();
         let records = GivenRecords::default();
@@ -77,7 +80,21 @@ impl AuditRun {
         let overview = has_catalog.then(|| OverviewSettings::new(&options, &settings)).flatten();
         let survey = SurveyRequest { wants_overview: overview.is_some(), ..SurveyRequest::default() };
         let batch = Batch { archives, records, checksums, exclusions, inside, options, survey, secrets };
-        Ok(Arc::new(Self { batch, results: results.cloned(), overview }))
+        Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
+    }
+
+    /// Also collects what is needed to compare single files. `held_lists` take the place of a catalog.
+    pub(crate) fn comparing_files(mut self, watched: Vec<String>, held_lists: HeldLists) -> Self {
+        self.batch.survey.profile = Some(watched);
+        Self { held_lists, ..self }
+    }
+
+    /// Returns the members of an archive, if this run or an earlier one has recorded them.
+    pub(crate) fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
+        match &self.results {
+            Some(results) => stored_members(results, archive, &mut &self.batch.secrets),
+            None => self.held_lists.members(archive),
+        }
     }
 
     /// Verifies `archives`, and calls `receive` with the index and result of each. A signal stops the work early.
@@ -151,7 +168,8 @@ impl AuditRun {
         }
 
         let entry = self.results.as_ref().and_then(|results| results.catalog()?.entry(archive));
-        let verified = self.batch.verify_one(archive, entry.as_ref(), threads, progress);
+        let list = entry.as_ref().map(CatalogEntry::target).or_else(|| self.held_lists.target(archive));
+        let verified = self.batch.verify_one(archive, list, threads, progress);
         let report = match verified.outcomes.map(|mut outcomes| outcomes.pop()) {
             Ok(Some(outcome)) => ArchiveReport::Outcome(Box::new(outcome)),
             Ok(None) => ArchiveReport::Unreadable { source: archive.name(), message: "nothing was read".to_owned() },
@@ -171,6 +189,16 @@ impl AuditRun {
         }
         AuditAttempt::Verified(record)
     }
+}
+
+/// Returns the members of an archive, if the catalog has them and `secrets` open them.
+pub(crate) fn stored_members(
+    results: &Results,
+    archive: &ArchivePath,
+    secrets: &mut dyn SecretProvider,
+) -> Option<StoredList> {
+    let (list, _) = results.catalog()?.entry(archive)?.members(secrets).ok()??;
+    Some(list)
 }
 
 /// Warns if a result or a list of members could not be stored.
@@ -236,6 +264,7 @@ pub(crate) fn run_partition(
     let signals = Signals::register_for_reading()?;
     let mut found = search::prepare(&args.search, &args.paths, &options.rules)?;
     let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), Some(results))?;
+    let run = Arc::new(run.comparing_files(args.items.choices().watched, HeldLists::default()));
 
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
     loop {

@@ -10,10 +10,10 @@ use std::sync::{Arc, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use veritar_audit::CatalogEntry;
 use veritar_io::ArchivePath;
 use veritar_verify::{
-    Archive, Error, Exclusions, FolderChecksums, Progress, SurveyRequest, Verification, VerifyOptions, verify_inside,
+    Archive, Error, Exclusions, FolderChecksums, ListTarget, Progress, SurveyRequest, Verification, VerifyOptions,
+    verify_inside,
 };
 
 use crate::cli::args::RunArgs;
@@ -74,11 +74,11 @@ impl Batch {
         for_each_archive(archives, threads, run_args, signals, verify, receive);
     }
 
-    /// Verifies one archive. With an `entry`, its members are stored in the catalog.
+    /// Verifies one archive. Its members are recorded in `list`.
     pub(crate) fn verify_one(
         &self,
         path: &ArchivePath,
-        entry: Option<&CatalogEntry>,
+        list: Option<Arc<dyn ListTarget>>,
         threads: usize,
         progress: &Arc<Progress>,
     ) -> Verified {
@@ -86,20 +86,20 @@ impl Batch {
         let mut options = self.options.clone();
         options.read.progress = Arc::clone(progress);
         options.read.threads = threads;
-        let outcomes = self.read(path, entry, &options);
+        let outcomes = self.read(path, list, &options);
         Verified { outcomes, time: started.elapsed() }
     }
 
     fn read(
         &self,
         path: &ArchivePath,
-        entry: Option<&CatalogEntry>,
+        list: Option<Arc<dyn ListTarget>>,
         options: &VerifyOptions,
     ) -> Result<Vec<Verification>, Error> {
         let archive = Archive::of(path)
             .sharing(&self.checksums)
             .surveyed(self.survey.clone())
-            .listed_in(entry.map(CatalogEntry::target))
+            .listed_in(list)
             .excluding(&self.exclusions)
             .compared_with(self.records.for_archive(path));
         verify_inside(archive, &self.inside, options, &mut &self.secrets)

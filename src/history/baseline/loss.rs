@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, counted, escaped, human_bytes, shell_quoted};
 
-use super::acceptance::AcceptedLoss;
-use crate::census::ItemKind;
+use super::acceptance::{AcceptedLoss, ItemChoices};
+use crate::census::{HashedPath, ItemKind};
 
 /// One backup of a series.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -110,7 +110,7 @@ impl Loss {
         match (self.kind, self.has_rest) {
             (ItemKind::Database, true) => ("is empty", "in"),
             (_, true) => ("is almost empty", "in"),
-            (ItemKind::Directory | ItemKind::Table, false) => ("is missing or empty", "in"),
+            (ItemKind::Directory | ItemKind::Table | ItemKind::File, false) => ("is missing or empty", "in"),
             (_, false) => ("is missing", "from"),
         }
     }
@@ -163,5 +163,20 @@ impl Loss {
         );
         let fix = format!("Check that this loss is intended, and replace the option with `{}`.", self.option(series));
         Finding { fix: Some(fix), ..Finding::new(&code::LOSS_BROAD_ACCEPTANCE, Location::whole(), message) }
+    }
+}
+
+impl ItemChoices {
+    /// Whether the user has accepted a loss that no baseline has found.
+    pub fn accepts(&self, loss: &Loss) -> bool {
+        self.accepts_at(&HashedPath::of(loss.name.as_bytes()), loss)
+    }
+
+    /// Like [`Self::accepts`], for an item whose name may be unknown.
+    pub fn accepts_at(&self, path: &HashedPath, loss: &Loss) -> bool {
+        self.accepted.iter().filter(|accepted| !accepted.item.is_empty()).any(|accepted| {
+            let is_named = accepted.item == path.as_str() || path.is_within(&HashedPath::of(accepted.item.as_bytes()));
+            is_named && accepted.covers_period(loss.last.time, loss.began())
+        })
     }
 }

@@ -45,6 +45,14 @@ pub struct Census {
 impl Census {
     pub(crate) const VERSION: u32 = 1;
 
+    /// Returns the innermost directory that has all files of the backup.
+    pub fn common_directory(&self) -> &str {
+        let total = self.items.get("").and_then(|whole| whole.count);
+        let with_all_files =
+            self.items.iter().filter(|(_, item)| item.kind == ItemKind::Directory && item.count == total);
+        with_all_files.map(|(name, _)| name.as_str()).max_by_key(|name| name.len()).unwrap_or_default()
+    }
+
     /// Returns the state of an item of another census. It is empty if the item is absent, and `None` if it is unknown.
     pub fn state_of(&self, name: &str, item: &Item) -> Option<Item> {
         let own = self.items.get(name).filter(|own| own.kind != ItemKind::Unread).copied();

@@ -4,6 +4,7 @@ mod items;
 mod place;
 mod database;
 mod names;
+mod profile;
 mod roles;
 mod selection;
 mod sketch;
@@ -13,4 +14,7 @@ pub use database::DatabaseSize;
 pub use items::{Census, Item, ItemKind};
 pub(crate) use items::{Naming, Rank, ancestors};
 pub use place::{is_volatile_path, stable_path};
+pub use profile::{
+    EssentialFile, Essentials, HashedPath, Overlap, Profile, ProfileDirectory, ProfileTaker, Sample, SampledFile,
+};
 pub use taker::CensusTaker;

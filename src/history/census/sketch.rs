@@ -64,11 +64,15 @@ impl From<u64> for Sketch {
 
 /// Hashes a name. Stored censuses contain the results, so the function must not change.
 pub(super) fn short_hash(name: &[u8]) -> u16 {
+    (long_hash(0, name) >> (u64::BITS - u16::BITS)) as u16
+}
+
+/// Like [`short_hash`]. The high bits of the result are the most random.
+pub(super) fn long_hash(seed: u64, name: &[u8]) -> u64 {
     /// 2^64 divided by the golden ratio, as in Fibonacci hashing.
     const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
     let mix = |hash: u64, word: u64| (hash.rotate_left(u32::BITS) ^ word).wrapping_mul(MULTIPLIER);
     let (words, rest) = name.as_chunks();
     let last_word = rest.iter().fold(1, |word, byte| word << u8::BITS | u64::from(*byte));
-    let hash = words.iter().copied().map(u64::from_le_bytes).chain([last_word, 0]).fold(0, mix);
-    (hash >> (u64::BITS - u16::BITS)) as u16
+    words.iter().copied().map(u64::from_le_bytes).chain([last_word, 0]).fold(seed, mix)
 }

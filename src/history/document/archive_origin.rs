@@ -6,6 +6,7 @@
 use veritar_core::{base_name_str, parent_path_str};
 
 use super::ArchiveRecord;
+use crate::census::Profile;
 
 impl ArchiveRecord {
     /// Returns the identifier of the cluster that the archive comes from. If the archive does not state it or cannot be
@@ -35,6 +36,16 @@ impl ArchiveRecord {
     /// Returns a value that the rules captured from the archive, such as `node` or `cluster`.
     pub fn captured(&self, name: &str) -> Option<&str> {
         self.rules.iter().find_map(|rules| rules.captures.get(name)).map(String::as_str)
+    }
+
+    /// Returns the name of the database, if the archive is one dump that states it.
+    pub fn database_name(&self) -> Option<&str> {
+        self.facts.as_ref()?.other_databases.iter().find(|database| database.member.is_empty())?.name.as_deref()
+    }
+
+    /// Returns the summary of its files, if an audit has taken one.
+    pub fn profile(&self) -> Option<&Profile> {
+        self.facts.as_ref()?.profile.as_deref()
     }
 
     /// Returns the last component of the name of the archive.

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ChainLink, Facts};
-use crate::census::{Census, ItemKind};
+use crate::census::Census;
 
 /// This many inner archives are examined.
 const MAX_EXAMINED: usize = 4096;
@@ -65,7 +65,7 @@ impl InnerSnapshotArchives {
         let own =
             facts.snapshot_archive.map(|content| InnerSnapshotArchive { modified, bytes, lacks_full_backup, content });
         for archive in own.iter().chain(&facts.inner_snapshot_archives).take(MAX_EXAMINED - self.found.len()) {
-            let source = facts.census.as_deref().map(common_directory).unwrap_or_default();
+            let source = facts.census.as_deref().map(Census::common_directory).unwrap_or_default();
             self.found.push((*archive, blake3::hash(source.as_bytes())));
         }
     }
@@ -83,12 +83,4 @@ impl InnerSnapshotArchives {
         archives.truncate(MAX_LISTED);
         archives
     }
-}
-
-/// Returns the innermost directory that has all files of a backup.
-fn common_directory(census: &Census) -> &str {
-    let total = census.items.get("").and_then(|whole| whole.count);
-    let with_all_files =
-        census.items.iter().filter(|(_, item)| item.kind == ItemKind::Directory && item.count == total);
-    with_all_files.map(|(name, _)| name.as_str()).max_by_key(|name| name.len()).unwrap_or_default()
 }

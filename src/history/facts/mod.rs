@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::census::Census;
+use crate::census::{Census, Profile};
 use crate::database::Database;
 
 pub use increments::{InnerSnapshotArchive, InnerSnapshotArchives, SnapshotArchive};
@@ -42,6 +42,9 @@ pub struct Facts {
     /// The totals for its main directories, databases and tables. A receipt has them in its `baseline` instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub census: Option<Box<Census>>,
+    /// A summary of its files, if the archive was verified for an audit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub profile: Option<Box<Profile>>,
     /// How much of the content is in caches, logs, sessions and queues.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub volatile_bytes: Option<u64>,

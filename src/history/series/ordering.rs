@@ -21,7 +21,9 @@ pub struct DatedBackup {
     pub time: Option<BackupTime>,
     /// The number of the run, and a name for the backups whose numbers can be compared with it.
     pub sequence: Option<(String, u64)>,
-    /// The level in the name, if it distinguishes the backup from others of its series.
+    /// Whether its path has a date.
+    pub has_dated_path: bool,
+    /// The level in the name.
     pub level: Option<Level>,
 }
 
@@ -59,7 +61,6 @@ pub(super) fn oldest_first(
     let do_members_contradict = !is_rotated && !by_file_time.iter().filter_map(|(.., member)| *member).is_sorted();
     let prefers_members = was_copied && (do_members_show_runs || do_members_contradict);
     let file_source = if file_times.is_regular() { TimeSource::KeptFile } else { TimeSource::File };
-    let has_levels = members.array_windows().any(|[(one, _), (next, _)]| one.level() != next.level());
 
     let date = |(candidate, file): &(Candidate<'_>, &BackupFile<'_>)| {
         let at = |time: Option<Timestamp>, source| time.map(|time| BackupTime::at(time, source));
@@ -79,8 +80,13 @@ pub(super) fn oldest_first(
         };
         // A damaged archive keeps the time of its file, and so cautiously counts as the newest.
         let time = time.map(|time| time.cautious(file.newest_member.filter(|_| prefers_members)));
-        let level = candidate.level().filter(|level| has_levels || *level == Level::Full);
-        DatedBackup { index: candidate.index, time, sequence, level }
+        DatedBackup {
+            index: candidate.index,
+            time,
+            sequence,
+            has_dated_path: candidate.stamp.is_some(),
+            level: candidate.level(),
+        }
     };
     let backups: Vec<DatedBackup> = members.iter().map(date).collect();
     (by_sequence_and_time(&backups, now), was_copied && !do_members_show_runs)

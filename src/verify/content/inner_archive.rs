@@ -225,7 +225,7 @@ impl InnerArchive {
             return Ok(not_read("raise --limit nested-archives=N"));
         }
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
-        let read = read_opened(reader, options, secrets, None, None, &[], MemberDigests::Discard)?;
+        let read = read_opened(reader, options, secrets, None, Default::default(), &[], MemberDigests::Discard)?;
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();

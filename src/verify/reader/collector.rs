@@ -16,6 +16,10 @@ pub(super) struct FindingCollector<'a> {
 }
 
 impl Sink for FindingCollector<'_> {
+    fn volume_label(&mut self, label: &[u8]) {
+        self.sink.volume_label(label);
+    }
+
     fn other_times(&mut self, times: veritar_core::OtherTimes) {
         self.sink.other_times(times);
     }

@@ -21,6 +21,8 @@ pub struct SurveyRequest {
     pub required: Vec<(String, PathFilter)>,
     /// Whether to make an [`Overview`].
     pub wants_overview: bool,
+    /// Present if the facts get a [`Profile`](veritar_history::Profile). It has the paths that the user watches.
+    pub profile: Option<Vec<String>>,
 }
 
 /// A summary of what an archive holds.

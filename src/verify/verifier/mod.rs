@@ -17,6 +17,7 @@ use veritar_archive::{MemberAction, SingleFile, Sink, WorkerPool};
 use veritar_core::{
     Entry, EntryKind, Finding, Limits, OtherTimes, SecretProvider, UNKNOWN_SIZE, clipped_path, normalized, to_u64,
 };
+use veritar_history::ProfileTaker;
 use veritar_history::document::{Blob, RegistryBlobs};
 use veritar_io::{Chunk, LaneGain, touch_pages};
 use veritar_probe::{DigestScope, EarlyFile, Evidence, ProbeInput, ProbeResult, ProbeRunner};
@@ -35,7 +36,7 @@ use crate::outcome::{MemberCounts, Secrets};
 use crate::reader::ArchiveReader;
 use crate::registry::BlobLister;
 use crate::secret_members::SecretMembers;
-use crate::survey::Survey;
+use crate::survey::{Survey, SurveyRequest};
 use contents::MemberPlace;
 use stated_digest::digest_fault;
 
@@ -97,7 +98,7 @@ pub(crate) struct Verifier<'s> {
     counts: ContentCounts,
     databases: DatabaseList,
     facts: FactCollector,
-    pub(crate) survey: Option<Box<Survey>>,
+    survey: Option<Box<Survey>>,
     pub(crate) recorder: Option<MemberRecorder>,
     purposes: MemberPurposes,
     has_data: bool,
@@ -225,6 +226,13 @@ impl<'s> Verifier<'s> {
     /// Gives the census an item for each of these paths.
     pub(crate) fn set_named_paths(&mut self, paths: &[Vec<u8>]) {
         self.facts.census.set_named_paths(paths);
+    }
+
+    /// Collects what only some commands ask for.
+    pub(crate) fn set_survey(&mut self, request: SurveyRequest) {
+        let watched = request.profile.as_deref().filter(|_| self.single_file.is_none());
+        self.facts.profile = watched.map(|watched| Box::new(ProfileTaker::new(watched)));
+        self.survey = Survey::of(request);
     }
 
     /// Keeps the digests of all members.
@@ -422,6 +430,10 @@ impl Sink for Verifier<'_> {
         self.recorder.iter_mut().for_each(|recorder| recorder.other_times(times));
     }
 
+    fn volume_label(&mut self, label: &[u8]) {
+        self.facts.profile.iter_mut().for_each(|profile| profile.set_label(label));
+    }
+
     fn finding(&mut self, finding: &Finding) {
         self.recorder.iter_mut().for_each(|recorder| recorder.finding(finding));
     }
@@ -435,7 +447,7 @@ impl Sink for Verifier<'_> {
 
         self.limits.budget().begin_member(entry.offset, entry.kind != EntryKind::Sparse);
         self.evaluator.entry(entry);
-        self.facts.census.add_entry(entry);
+        self.facts.add_entry(entry);
         if let Some(survey) = &mut self.survey {
             survey.entry(entry);
         }
@@ -546,7 +558,9 @@ impl Sink for Verifier<'_> {
         if self.is_hashing() {
             self.hasher.end(is_complete);
         }
-        self.secret_members.end();
+        if let (Some(path), Some(profile)) = (self.secret_members.end(), &mut self.facts.profile) {
+            profile.add_key(path);
+        }
         if let Some(survey) = &mut self.survey {
             survey.end();
         }

@@ -3,9 +3,11 @@
 mod acceptances;
 mod chains;
 mod histories;
+mod increments;
 mod jobs;
 mod layouts;
 mod losses;
+mod mail;
 mod memory;
 mod model;
 mod schedules;

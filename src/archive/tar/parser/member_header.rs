@@ -88,6 +88,11 @@ impl Parser {
         }
     }
 
+    /// Returns the volume label of a global pax header, once.
+    pub(crate) fn take_pax_label(&mut self) -> Option<Vec<u8>> {
+        self.extensions.global.label.take()
+    }
+
     /// Notes whether the header belongs to a multi-volume archive, and reports a label that is not the first member.
     #[inline]
     fn check_volume_header(&mut self, header: RawHeader<'_>, name: &[u8], header_anomalies: &mut Vec<AnomalyKind>) {

@@ -141,7 +141,9 @@ impl Handling {
             "rules" => Self::File(NeededBy::Both),
             "sign_key" | "rehearsals" => Self::File(NeededBy::Merge),
             "format" | "max_rehearsal_age" | "no_steps" | "verbose" => Self::Merge,
-            "accept_loss" | "watch_item" | "all_series" | "group" | "ignore_series" | "not_cluster" => Self::Merge,
+            "accept_loss" | "all_series" | "group" | "ignore_series" | "not_cluster" => Self::Merge,
+            "incremental" | "full" => Self::Merge,
+            "watch_item" => Self::Both,
             "passphrase_fd" | "passphrase_command" | "passphrase_credential" => {
                 Self::Refuse("use --passphrase-file, which stores the file as a secret in the cluster")
             }

@@ -261,7 +261,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     let archives: Vec<ArchivePath> = found.into_iter().map(absolute).collect();
 
     let mut records = vec![ArchiveRecord::default(); archives.len()];
-    let run = AuditRun::new(&args.reading, false, verifying, std::sync::Arc::default(), None)?;
+    let run = std::sync::Arc::new(AuditRun::new(&args.reading, false, verifying, std::sync::Arc::default(), None)?);
     run.verify(&archives, &args.reading.effort, None, |index, attempt| {
         if let AuditAttempt::Verified(report) = attempt
             && let Some(record) = records.get_mut(index)
@@ -279,7 +279,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
 }
 
 fn print_audit(audited: &Audit, records: &[ArchiveRecord]) {
-    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: false };
+    let options = AuditTextOptions { has_steps: true, is_verbose: true, has_audit_hints: false, is_quiet: false };
     output::print_report(|out| {
         write_audit_with(out, audited, records, options)?;
         writeln!(out)

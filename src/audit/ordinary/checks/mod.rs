@@ -3,23 +3,27 @@
 //! A series is only ready if each of the checks has returned its piece of the [`Evidence`]. A check that cannot do so
 //! reports an error instead.
 
-use std::collections::BTreeMap;
+mod rehearsals;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
-    Finding, Location, counted, escaped_message, escaped_short, human_bytes, human_duration, shell_quoted,
+    Finding, Location, base_name_str, counted, escaped_message, escaped_short, human_bytes, human_duration,
+    shell_quoted,
 };
-use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, is_much_smaller};
-use veritar_history::{CLOCK_TOLERANCE, Schedule, TimeSource, intended_path};
+use veritar_history::document::{ArchiveRecord, is_much_smaller};
+use veritar_history::{CLOCK_TOLERANCE, ChainLink, Schedule, TimeSource, intended_path};
 
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::trends::{self, Decline, PERCENT};
-use super::{Series, contents};
-use crate::losses::{self, Censuses};
+use super::{Series, contents, frozen, lost_files, mounts, renamed};
+use crate::details::Details;
+use crate::losses;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
@@ -45,8 +49,9 @@ pub(super) fn check_series(
     sign: Option<ClusterSign>,
     records: &[ArchiveRecord],
     options: &AuditOptions,
-    censuses: Censuses<'_>,
+    details: &dyn Details,
 ) -> Option<Series> {
+    let censuses = &|index| details.census(index);
     let backups = backup::oldest_first(group, options);
     let schedule = Schedule::of(backups.iter().map(Backup::position).collect(), options.restore_time);
     let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, options);
@@ -65,10 +70,21 @@ pub(super) fn check_series(
     let compared = contents::compared(&backups, records);
     let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
     let choices = options.items.for_series(|name| group.is_meant_by(name));
-    let losses = losses::find(&indexes, records, censuses, &choices);
+    let mut losses = losses::find(&indexes, records, censuses, &choices);
+    lost_files::add_essential(&mut losses, &compared, details, &choices);
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
     for finding in losses::findings(&losses, &newest_intact, group.series_name(), records) {
         checks.add(finding);
+    }
+    let to_restore = checks.choose_restore();
+    let chain: Vec<&Backup> = to_restore.iter().filter_map(|position| backups.get(*position)).collect();
+    if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
+        checks.add(loss.finding(&last.name(), group.series_name()).with_severity(Severity::Error));
+    }
+    checks.suggest_increments();
+    if evidence.is_some() {
+        let findings = [frozen::check(&backups, records, censuses), lost_files::ordinary(&compared, details, &losses)];
+        findings.into_iter().flatten().for_each(|finding| _ = checks.add(finding));
     }
 
     let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
@@ -80,15 +96,24 @@ pub(super) fn check_series(
         label: group.label.clone(),
         verdict,
         // The steps for ordinary files would not restore a cluster.
-        to_restore: if matches!(sign, Some(ClusterSign::Proof(_))) { Vec::new() } else { checks.choose_restore() },
+        to_restore: if matches!(sign, Some(ClusterSign::Proof(_))) { Vec::new() } else { to_restore },
         interval_days: schedule.as_ref().and_then(Schedule::interval_days),
         max_age: checks.max_age(),
         findings: checks.findings,
+        postponed: BTreeSet::new(),
+        is_being_written: group
+            .members
+            .iter()
+            .any(|member| renamed::is_being_written(member.file, options.restore_time)),
         contents: contents::over_time(&compared, &losses, censuses),
         losses,
         hidden_losses: losses::hidden(&indexes, records, censuses, &choices, group.series_name()),
         backups,
     })
+}
+
+pub(super) fn how_to_ignore(series: &str) -> String {
+    format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(series))
 }
 
 fn is_in_future(backup: &Backup, options: &AuditOptions) -> bool {
@@ -145,7 +170,7 @@ impl<'a> Checks<'a> {
         Self {
             name: &group.name,
             has_times_of_copy: group.has_times_of_copy,
-            stated_max_age: options.max_age.filter(|_| group.job.as_ref().is_none_or(|job| job.has_newest_backup)),
+            stated_max_age: options.max_age.filter(|_| !group.follows_own_schedule),
             gaps: chain_gaps::find(backups, records),
             backups,
             schedule,
@@ -193,6 +218,7 @@ impl<'a> Checks<'a> {
             && let Some(record) = self.record(newest)
         {
             self.check_compression(position, newest, record);
+            self.report_links(newest, record);
             self.repeat_warnings(newest, record);
         }
         Some(Evidence(intact?, recent?, size?, ordinary?))
@@ -233,10 +259,24 @@ impl<'a> Checks<'a> {
             Err(BrokenChain::NoFullBackup) => {
                 let message = format!("{name} is incremental, but no full backup was found before it");
                 let why = "An incremental backup contains only the files that have changed.";
-                let fix = "Add the directory with the full backup to the command, or make a full backup. With \
-                    `--exclude`, tar marks even a full backup as incomplete; put `full` into its name, and add \
-                    `--severity tar/incremental=info`.";
-                return self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, fix));
+                let is_listed = self.record(newest).is_some_and(|record| record.facts().link != ChainLink::Full);
+                let otherwise = match self.links(position).last().filter(|_| !is_listed) {
+                    Some((_, first)) => format!(
+                        "If {} is a full backup, add `--full {}`. If all are, add `--full {}`.",
+                        first.name(),
+                        shell_quoted(base_name_str(&first.path)),
+                        shell_quoted(self.name)
+                    ),
+                    None => {
+                        "With `--exclude`, tar marks even a full backup as incomplete; put `full` into its name, and \
+                        add `--severity tar/incremental=info`."
+                            .to_owned()
+                    }
+                };
+                let fix = format!(
+                    "Add the directory with the full backup to the command, or make a full backup. {otherwise}"
+                );
+                return self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, &fix));
             }
         };
         self.refuse(match &bad.condition {
@@ -343,19 +383,15 @@ impl<'a> Checks<'a> {
         let (age, max_age) = (human_duration(age.as_secs()), human_duration(max_age.as_secs()));
         let mut too_old =
             finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {max_age}"));
-        too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, self.how_to_ignore()));
+        too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, how_to_ignore(self.name)));
         self.add(too_old).then_some(Recent)
-    }
-
-    fn how_to_ignore(&self) -> String {
-        format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(self.name))
     }
 
     /// Reports a series whose archives were all deleted. Returns `None` if it was never repeated.
     fn report_vanished(&mut self) -> Option<()> {
         let last = self.backups.last().filter(|_| self.backups.len() > 1)?;
         let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
-        let fix = format!("Find out who has deleted or moved the archives. {}", self.how_to_ignore());
+        let fix = format!("Find out who has deleted or moved the archives. {}", how_to_ignore(self.name));
         self.findings.push(
             explained(finding(&code::AUDIT_MISSED, message), "Nothing is left to restore.", &fix)
                 .with_severity(Severity::Error),
@@ -393,6 +429,30 @@ impl<'a> Checks<'a> {
         if let Some(files) = receipt.map(|receipt| &receipt.changed_files).filter(|files| !files.is_empty()) {
             let message = format!("{} changed while {} was made", escaped_message(&files.join(", ")), newest.name());
             self.add(finding(&code::AUDIT_CHANGED_FILE, message));
+        }
+    }
+
+    fn report_links(&mut self, newest: &Backup, record: &ArchiveRecord) {
+        for (link, target) in record.profile().iter().filter(|_| !newest.is_incremental).flat_map(|own| &own.bare_links)
+        {
+            let (link, target) = (escaped_short(link.as_bytes()), escaped_short(target.as_bytes()));
+            let message = format!("{} has hardly any files, and {link} is only a link to {target}", newest.name());
+            self.add(finding(&code::AUDIT_ONLY_LINKS, message));
+        }
+    }
+
+    /// Adds to the first finding about missing data that the newest backup may be an increment.
+    fn suggest_increments(&mut self) {
+        let codes = [&code::AUDIT_NEWEST_SHRUNK, &code::LOSS_DATABASE, &code::LOSS_DIRECTORY, &code::LOSS_FILE];
+        if self.backups.last().is_some_and(|newest| newest.has_only_new_files)
+            && let Some(first) = self.findings.iter_mut().find(|finding| codes.contains(&finding.code))
+        {
+            first.fix = Some(format!(
+                "The archive has only new files. If the job makes incremental backups, add `--incremental {}`. \
+                 Otherwise: {}",
+                shell_quoted(self.name),
+                first.fix()
+            ));
         }
     }
 
@@ -457,42 +517,6 @@ impl<'a> Checks<'a> {
         let message =
             format!("{name} is compressed {}, usually {}{last_usual}", ratio(decline.value), ratio(decline.usual));
         self.add(finding(&code::AUDIT_INCOMPRESSIBLE, message));
-    }
-
-    fn rehearsal(&self, backup: &Backup) -> Option<&'a LastRehearsal> {
-        self.record(backup)?.rehearsed.as_ref()
-    }
-
-    fn has_failed_rehearsal(&self, backup: &Backup) -> bool {
-        self.rehearsal(backup).is_some_and(|rehearsal| rehearsal.verdict != Overall::Pass)
-    }
-
-    /// Checks the rehearsal of the newest archive, and the most recent rehearsal of any archive.
-    fn check_rehearsals(&mut self, newest: &Backup) {
-        let failure = |backup: &Backup, rehearsal: &LastRehearsal| {
-            let date = rehearsal.started.strftime("%Y-%m-%d");
-            finding(&code::AUDIT_REHEARSAL_FAILED, format!("the rehearsal of {} on {date} failed", backup.name()))
-        };
-        if let Some(rehearsal) = self.rehearsal(newest).filter(|_| self.has_failed_rehearsal(newest)) {
-            self.add(failure(newest, rehearsal));
-            return;
-        }
-
-        let rehearsed = self.backups.iter().filter_map(|backup| Some((backup, self.rehearsal(backup)?)));
-        let Some((backup, last)) = rehearsed.max_by_key(|(_, rehearsal)| rehearsal.started) else {
-            if self.options.max_rehearsal_age.is_some() {
-                self.add(finding(&code::AUDIT_NOT_REHEARSED, "no backup was restored in a rehearsal".to_owned()));
-            }
-            return;
-        };
-        let age = self.options.restore_time.duration_since(last.started);
-        if last.verdict != Overall::Pass {
-            let why = Some("The backup that would be restored now may have the same defect.".to_owned());
-            self.add(Finding { why, ..failure(backup, last).with_severity(Severity::Warning) });
-        } else if self.options.max_rehearsal_age.is_some_and(|max_age| age > max_age) {
-            let message = format!("the last rehearsal was {} ago", human_duration(age.as_secs()));
-            self.add(finding(&code::AUDIT_REHEARSAL_OLD, message));
-        }
     }
 
     /// Copies the warnings about the newest archive, and says if no rules have checked that it is complete.

@@ -1,0 +1,32 @@
+//! Gives an audit the large facts about an archive on demand, so that it holds only a few at a time.
+
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{Census, Essentials};
+
+/// Receives the path of a file, and its SHA-256 if the archive has its content.
+pub type ReceiveFile<'a> = &'a mut dyn FnMut(&[u8], Option<[u8; 32]>);
+
+/// The facts that the summary of a record lacks. Each method takes the index of the record, and returns `None` if the
+/// fact is unknown.
+pub trait Details {
+    /// Returns the census.
+    fn census(&self, index: usize) -> Option<Census>;
+
+    /// Returns the keys, the settings and the watched files.
+    fn essentials(&self, index: usize) -> Option<Essentials>;
+
+    /// Passes each file to `receive`, including those that an incremental archive only lists.
+    fn files(&self, _index: usize, _receive: ReceiveFile<'_>) -> Option<()> {
+        None
+    }
+}
+
+impl Details for &[ArchiveRecord] {
+    fn census(&self, index: usize) -> Option<Census> {
+        self.get(index)?.facts.as_ref()?.census.as_deref().cloned()
+    }
+
+    fn essentials(&self, index: usize) -> Option<Essentials> {
+        Some(self.get(index)?.profile()?.essentials.clone())
+    }
+}

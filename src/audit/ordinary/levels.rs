@@ -1,0 +1,208 @@
+//! Decides which backups of a series are incremental.
+//!
+//! An archive that lacks the old files of the last full backup may be an increment, but an unmounted disk looks the
+//! same. It therefore needs a second sign: `--incremental`, a level in its name, or a label that names an earlier
+//! archive. The listings and the snapshot file of GNU tar need no such sign.
+
+use std::collections::BTreeSet;
+
+use veritar_core::base_name_str;
+use veritar_core::code::{self, Severity};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{ChainLink, Facts, Level, Profile, date_in};
+
+use super::grouping::{Group, Member};
+use crate::options::AuditOptions;
+
+const DAY: i64 = 24 * 60 * 60;
+
+/// Even the increments of a monthly cycle have few files that are older than this.
+const LONGEST_CYCLE: i64 = 35 * DAY;
+
+/// A full backup has at least this many times as many files as a run changes.
+const FULL_FACTOR: u64 = 3;
+
+/// The extent of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    Full,
+    /// It counts as full for lack of a second sign, but has only files that are newer than the last full backup.
+    OnlyNewFiles,
+    Incremental,
+}
+
+/// The files of an archive, and its time in seconds since 1970.
+#[derive(Clone, Copy)]
+pub(super) struct Content<'a> {
+    pub(super) profile: &'a Profile,
+    time: i64,
+}
+
+impl<'a> Content<'a> {
+    pub(super) fn of(member: &Member<'a>) -> Option<Self> {
+        Some(Self { profile: member.file.record()?.profile()?, time: member.dated.time?.start.as_second() })
+    }
+
+    fn has_files_older_than(self, age: i64) -> bool {
+        self.profile.sample.is_mostly_older_than(self.time - age)
+    }
+
+    /// Whether this lacks most files of `full`, and has only newer ones. `tar --newer` is often given just a date.
+    pub(super) fn has_only_changes_since(self, full: Self) -> bool {
+        let overlap = full.profile.sample.overlap_with(&self.profile.sample);
+        // A job that replaces all its files on every run makes full backups.
+        let has_lasting_files = full.has_files_older_than(DAY) || full.profile.files / FULL_FACTOR > self.profile.files;
+        has_lasting_files
+            && overlap.missing > overlap.unchanged
+            && !self.profile.sample.is_mostly_older_than(full.time - DAY)
+    }
+
+    /// Whether this has all files of `full`, or most of those that have not changed.
+    pub(super) fn repeats(self, full: Self) -> bool {
+        let overlap = full.profile.sample.overlap_with(&self.profile.sample);
+        overlap.unchanged > overlap.missing || (overlap.missing == 0 && overlap.changed > 0)
+    }
+
+    /// Whether this has far more files for each day of their changes than the `later` archives have in all.
+    fn is_too_large_for_changes(self, later: &[&Member<'_>]) -> bool {
+        /// These runs follow closely enough to show the rate of changes.
+        const RUNS: usize = 6;
+        let later = later.iter().take(RUNS).filter_map(|member| Content::of(member));
+        let mut counts: Vec<u64> = later.map(|content| content.profile.files).filter(|files| *files > 0).collect();
+        counts.sort_unstable();
+        let days: BTreeSet<i64> = self.profile.sample.files().map(|file| file.modified() / DAY).collect();
+        let files_per_day = self.profile.files / veritar_core::to_u64(days.len().max(1));
+        counts.get(counts.len() / 2).is_some_and(|usual| files_per_day / FULL_FACTOR > *usual)
+    }
+}
+
+/// Returns the extent of each of the `members` of `group`, which are sorted oldest first.
+pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &AuditOptions) -> Vec<Extent> {
+    let has_levels = members.array_windows().any(|[one, next]| one.dated.level != next.dated.level);
+    let is_declared_incremental = group.matches_any(&options.series.incremental);
+    let is_declared_full = group.matches_any(&options.series.full);
+    let is_hollow = are_all_hollow(members);
+
+    let mut extents = Vec::new();
+    let mut last_full: Option<Content<'_>> = None;
+    for (position, member) in members.iter().enumerate() {
+        let (earlier, later) = (&members[..position], &members[position + 1..]);
+        let (record, content) = (member.file.record(), Content::of(member));
+        let name = base_name_str(member.file.path());
+
+        // Next to a receipt, a word that all names have is a part of the job's name.
+        let is_named_so = member.dated.level == Some(Level::Incremental) && member.file.describe().receipt.is_none();
+        let has_own_sign = is_named_so || is_hollow || labelled_base(member, earlier).is_some();
+        let shows_all_files = |content: Content<'_>| match last_full {
+            Some(full) => content.repeats(full),
+            None => {
+                content.has_files_older_than(LONGEST_CYCLE)
+                    || (!has_own_sign && content.is_too_large_for_changes(later))
+            }
+        };
+        let has_members = record.is_some_and(|record| !record.packaging().is_single_file());
+
+        let extent = match recorded_extent(member, has_levels, options) {
+            Some(extent) => extent,
+            None if is_declared_full || options.series.full.iter().any(|full| full == name) => Extent::Full,
+            None if has_levels && member.dated.level == Some(Level::Incremental) => Extent::Incremental,
+            None if has_members && (has_own_sign || (is_declared_incremental && member.dated.level.is_none())) => {
+                if content.is_some_and(shows_all_files) {
+                    Extent::Full
+                } else {
+                    Extent::Incremental
+                }
+            }
+            None if content.zip(last_full).is_some_and(|(own, full)| own.has_only_changes_since(full)) => {
+                Extent::OnlyNewFiles
+            }
+            None => Extent::Full,
+        };
+        if extent == Extent::Full {
+            last_full = content.or(last_full);
+        }
+        extents.push(extent);
+    }
+
+    if accepts_exclusions(options) && extents.iter().all(|extent| *extent == Extent::Incremental) {
+        let may_be_full =
+            |member: &Member<'_>| member.file.record().is_some_and(|record| may_only_exclude_files(&record.facts()));
+        if let Some((first, _)) = extents.iter_mut().zip(members).find(|(_, member)| may_be_full(member)) {
+            *first = Extent::Full;
+        }
+    }
+    extents
+}
+
+/// Returns the extent that a receipt or the listings of tar state.
+fn recorded_extent(member: &Member<'_>, has_levels: bool, options: &AuditOptions) -> Option<Extent> {
+    let record = member.file.record()?;
+    let (facts, chain) = (record.facts(), record.receipt.as_ref().and_then(|receipt| receipt.chain.as_deref()));
+    let is_incremental_by_receipt = chain.is_some_and(|chain| chain.is_incremental);
+    let is_incremental = match member.dated.level {
+        // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
+        _ if chain.is_some_and(|chain| chain.snapshot.is_some()) => is_incremental_by_receipt,
+        Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
+        _ if facts.link == ChainLink::Incremental || is_incremental_by_receipt => true,
+        // A listing does not show the files that tar was given by name.
+        Some(Level::Incremental) if has_levels => return None,
+        _ if facts.listing.is_some() => false,
+        _ => return None,
+    };
+    Some(if is_incremental { Extent::Incremental } else { Extent::Full })
+}
+
+/// GNU tar lists excluded files as unchanged, even in a full backup. Such a backup still has most of the files.
+fn may_only_exclude_files(facts: &Facts) -> bool {
+    facts.listing.as_ref().is_some_and(|listing| listing.archived > listing.unchanged)
+}
+
+/// By lowering this warning, the user accepts that even a full backup leaves files out.
+fn accepts_exclusions(options: &AuditOptions) -> bool {
+    options.severities.get(&code::TAR_INCREMENTAL) == Some(Severity::Info)
+}
+
+/// Returns the label of an archive, if it is the name of another archive.
+pub(super) fn foreign_label(record: &ArchiveRecord) -> Option<&str> {
+    record.profile()?.label.as_deref().filter(|label| !is_labelled(record.path(), label))
+}
+
+/// Whether `label` names the archive at `path`, which may have been encrypted or rotated since.
+pub(super) fn is_labelled(path: &str, label: &str) -> bool {
+    base_name_str(path).starts_with(label)
+}
+
+/// Returns the label of `member`, if it names one of the `earlier` archives or has an earlier date.
+pub(super) fn labelled_base<'a>(member: &Member<'a>, earlier: &[&Member<'_>]) -> Option<&'a str> {
+    let record = member.file.record()?;
+    let label = foreign_label(record)?;
+    let is_earlier = match date_in(label).zip(date_in(record.file_name())) {
+        Some((labelled, own)) => labelled.end < own.start,
+        None => false,
+    };
+    (is_earlier || earlier.iter().any(|other| is_labelled(other.file.path(), label))).then_some(label)
+}
+
+/// Whether successive archives have other files, and those are not just dumps or archives with dates in their names.
+pub(super) fn have_other_files(earlier: &Member<'_>, later: &Member<'_>) -> bool {
+    let Some((before, now)) = Content::of(earlier).zip(Content::of(later)) else { return false };
+    let checks = later.file.record().and_then(|record| record.content_checks).unwrap_or_default();
+    let (before, own) = (&before.profile.sample, &now.profile.sample);
+    let has_other_names = before.overlap_with(own).missing + own.overlap_with(before).missing > 0;
+    has_other_names && checks.checked.saturating_add(checks.not_checked) * 2 < now.profile.files
+}
+
+/// Whether all archives consist of old, empty directories and changing new files, as `tar --newer` writes them. With
+/// or without their disk, they are no full backups.
+fn are_all_hollow(members: &[&Member<'_>]) -> bool {
+    let is_hollow = |content: Content<'_>| {
+        let directories = || content.profile.directories.iter();
+        let hollow = directories().filter(|directory| directory.is_empty && directory.modified < content.time - DAY);
+        hollow.count() >= 2 && !content.has_files_older_than(2 * DAY)
+    };
+    let drops_files = |[earlier, later]: &[&Member<'_>; 2]| {
+        let contents = Content::of(earlier).zip(Content::of(later));
+        have_other_files(earlier, later) && contents.is_some_and(|(before, now)| !now.repeats(before))
+    };
+    members.iter().filter_map(|member| Content::of(member)).all(is_hollow) && members.array_windows().any(drops_files)
+}

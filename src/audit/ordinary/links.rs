@@ -1,0 +1,82 @@
+//! Links each incremental backup to the backup that it builds on.
+
+use std::collections::BTreeMap;
+
+use veritar_core::base_name_str;
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{Sample, SampledFile};
+
+use super::backup::{Backup, Condition};
+use super::levels::is_labelled;
+
+/// An increment is compared with at most this many earlier ones.
+const MAX_COMPARED: usize = 100;
+
+/// Sets the predecessor of each incremental backup. `records` has the record of each backup.
+///
+/// tar keeps its snapshot file on the machine that it runs on, so the backups of other machines are skipped. Only the
+/// first backup of a machine can continue the chain of another.
+pub(super) fn link_increments(backups: &mut [Backup], records: &[Option<&ArchiveRecord>]) {
+    let mut last_by_machine = BTreeMap::new();
+    let mut last_by_name = BTreeMap::<String, usize>::new();
+    let mut last = None;
+    for (position, (backup, record)) in backups.iter_mut().zip(records).enumerate() {
+        // A job that overwrites an increment makes differential backups. If it does not, the listings show the gap.
+        let is_superseded = backup.is_replaced && backup.is_incremental && sample(*record).is_none();
+        if is_superseded || backup.is_copy {
+            continue;
+        }
+        let last_of_any = last.replace(position);
+        let last_unattributed = last_by_machine.get(&None).copied();
+        let last_own = last_by_machine.insert(backup.machine.clone(), position);
+        if backup.is_incremental {
+            let has_own = backup.machine.is_some() && last_own.is_some();
+            let previous = if has_own { last_own.max(last_unattributed) } else { last_of_any };
+            let named = |base: &str| {
+                let (name, position) = last_by_name.range(base.to_owned()..).next()?;
+                is_labelled(name, base).then_some(*position)
+            };
+            backup.predecessor = backup.confirmed_base().and_then(named).or(previous);
+        }
+        last_by_name.insert(base_name_str(&backup.path).to_owned(), position);
+    }
+    (0..backups.len()).for_each(|position| skip_superseded(backups, records, position));
+}
+
+/// Returns the sample of an archive without listings.
+fn sample(record: Option<&ArchiveRecord>) -> Option<&Sample> {
+    Some(&record.filter(|record| record.facts().listing.is_none())?.profile()?.sample)
+}
+
+/// Lets the backup at `position` skip the deleted and damaged increments whose changes it repeats. A differential
+/// backup does that for all, and one of a lower level for some.
+fn skip_superseded(backups: &mut [Backup], records: &[Option<&ArchiveRecord>], position: usize) {
+    let Some(own) = sample(records[position]).filter(|_| backups[position].confirmed_base().is_none()) else { return };
+    let earlier = || (0..position).rev().take_while(|earlier| backups[*earlier].is_incremental).take(MAX_COMPARED);
+    let earlier_files = earlier()
+        .filter(|earlier| !backups[*earlier].is_copy)
+        .filter_map(|earlier| sample(records[earlier]))
+        .flat_map(Sample::files);
+    // The archive has all changes since the oldest one that it repeats.
+    let since = earlier_files.filter(|file| own.version_of(*file) == Some(*file)).map(SampledFile::modified).min();
+    let reaches = |backup: &Backup| since.zip(backup.time).is_some_and(|(since, time)| since <= time.end.as_second());
+
+    let is_superseded = |link: &usize| {
+        let backup = &backups[*link];
+        let is_repeated = match sample(records[*link]) {
+            Some(files) => {
+                let is_covered = |file| own.version_of(file).is_some() || since.is_some_and(|at| at <= file.modified());
+                (files.is_complete() || since.is_some()) && files.files().all(is_covered)
+            }
+            None => backup.predecessor.is_some_and(|before| reaches(&backups[before])),
+        };
+        backup.is_incremental && (backup.is_deleted || backup.condition != Condition::Intact) && is_repeated
+    };
+    let mut predecessor = backups[position].predecessor;
+    while let Some(link) = predecessor.filter(is_superseded) {
+        predecessor = backups[link].predecessor;
+    }
+    let backup = &mut backups[position];
+    backup.skips_increments = backup.predecessor != predecessor;
+    backup.predecessor = predecessor;
+}

@@ -1,0 +1,53 @@
+//! Remembers how often quiet audits have printed each lasting warning, so that the nightly mail stays worth reading.
+//!
+//! If anything is wrong with the file, the warnings count as new.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+use veritar_io::ArchivePath;
+
+use super::Results;
+use crate::assessment::Audit;
+
+/// A warning is printed on this many runs, and then once in each [`INTERVAL`].
+const FIRST_RUNS: u32 = 3;
+
+/// A little less than a week, because a nightly audit does not start on the second.
+const INTERVAL: SignedDuration = SignedDuration::from_hours(7 * 24 - 4);
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Reminder {
+    printed: u32,
+    last: Timestamp,
+}
+
+impl Results {
+    /// Counts a quiet audit of `paths`, and marks the warnings that it need not print this time.
+    pub fn postpone_known_warnings(&self, audit: &mut Audit, paths: &[ArchivePath]) {
+        let Some(history) = &self.history else { return };
+        let paths: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
+        let name = format!("{}.reminders", blake3::hash(paths.join("\0").as_bytes()));
+        let stored = history.storage.read(&name).ok().flatten().unwrap_or_default();
+        let known: BTreeMap<String, Reminder> = serde_json::from_slice(&stored).unwrap_or_default();
+
+        let now = audit.options.restore_time;
+        let mut current = BTreeMap::new();
+        for series in &mut audit.series.listed {
+            for (position, description) in series.lasting_warnings() {
+                let key = blake3::hash(description.as_bytes()).to_string();
+                let mut reminder = known.get(&key).copied().unwrap_or_default();
+                if reminder.printed < FIRST_RUNS || now.duration_since(reminder.last).abs() >= INTERVAL {
+                    reminder = Reminder { printed: reminder.printed.saturating_add(1), last: now };
+                } else {
+                    series.postponed.insert(position);
+                }
+                current.insert(key, reminder);
+            }
+        }
+        if current != known {
+            let _ = history.storage.replace(&name, &serde_json::to_vec(&current).unwrap_or_default());
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Gives an audit the members of its newest archives: from the catalog or, without one, from lists in memory.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io::{self, Cursor, Write};
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use veritar_audit::{COMPARED_BACKUPS, Details, PackedRecords, ReceiveFile};
+use veritar_core::{EntryKind, UsedSecret};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{BackupFile, Census, Essentials, Grouping};
+use veritar_io::ArchivePath;
+use veritar_verify::{ListTarget, ListedFile, PendingList, StoredList, StoredMember};
+
+/// All lists in memory take at most this much. That is enough for about three million members.
+const MAX_HELD_BYTES: usize = 128 << 20;
+
+/// The lists of the archives whose members an audit without stored results compares.
+#[derive(Default)]
+pub(crate) struct HeldLists(BTreeMap<String, HeldList>);
+
+#[derive(Debug, Clone)]
+struct HeldList {
+    published: Arc<OnceLock<Arc<[u8]>>>,
+    /// The size of all lists of the audit.
+    total_bytes: Arc<AtomicUsize>,
+}
+
+struct GrowingList(HeldList, Vec<u8>);
+
+impl HeldLists {
+    /// Makes room for the newest `archives` of each series, as far as their names and times show those.
+    pub(crate) fn for_newest(archives: &[ArchivePath], grouping: &Grouping) -> Self {
+        let names: Vec<String> = archives.iter().map(ArchivePath::name).collect();
+        let mut files = Vec::new();
+        for (archive, path) in archives.iter().zip(&names) {
+            let modified = archive.modified().and_then(|time| time.try_into().ok());
+            files.push(BackupFile { path, modified, ..BackupFile::default() });
+        }
+
+        let all_series = grouping.series(&files, jiff::Timestamp::now());
+        let newest = all_series.iter().filter_map(|series| series.backups.last_chunk::<COMPARED_BACKUPS>()).flatten();
+        let total_bytes = Arc::<AtomicUsize>::default();
+        let empty_list = || HeldList { published: Arc::default(), total_bytes: Arc::clone(&total_bytes) };
+        Self(newest.map(|backup| (names[backup.index].clone(), empty_list())).collect())
+    }
+
+    pub(super) fn target(&self, archive: &ArchivePath) -> Option<Arc<dyn ListTarget>> {
+        Some(Arc::new(self.0.get(&archive.name())?.clone()))
+    }
+
+    pub(super) fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
+        let bytes = Arc::clone(self.0.get(&archive.name())?.published.get()?);
+        Some(StoredList::new(archive.name(), ListedFile::default(), Box::new(Cursor::new(bytes))))
+    }
+}
+
+impl ListTarget for HeldList {
+    fn begin(&self, _secrets: &[UsedSecret]) -> Option<Box<dyn PendingList>> {
+        Some(Box::new(GrowingList(self.clone(), Vec::new())))
+    }
+}
+
+impl Write for GrowingList {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.0.total_bytes.fetch_add(bytes.len(), Ordering::Relaxed) > MAX_HELD_BYTES {
+            return Err(io::ErrorKind::OutOfMemory.into());
+        }
+        self.1.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl PendingList for GrowingList {
+    fn publish(self: Box<Self>, _file: ListedFile) {
+        let _ = self.0.published.set(self.1.into());
+    }
+}
+
+/// The details of the archives of an audit, including their members.
+pub(crate) struct AuditDetails<'a> {
+    pub(crate) records: &'a [ArchiveRecord],
+    pub(crate) packed: &'a PackedRecords,
+    /// Returns the members of the archive with this name.
+    pub(crate) members: &'a dyn Fn(&str) -> Option<StoredList>,
+}
+
+impl Details for AuditDetails<'_> {
+    fn census(&self, index: usize) -> Option<Census> {
+        self.packed.census(index)
+    }
+
+    fn essentials(&self, index: usize) -> Option<Essentials> {
+        self.records.get(index)?.profile().and_then(|_| self.packed.essentials(index))
+    }
+
+    fn files(&self, index: usize, receive: ReceiveFile<'_>) -> Option<()> {
+        let record = self.records.get(index).filter(|record| !record.is_deleted && record.profile().is_some())?;
+        let receive = RefCell::new(receive);
+        let mut add_member = |member: &StoredMember<'_>| {
+            if member.entry.kind.is_file() || member.entry.kind == EntryKind::Hardlink {
+                receive.borrow_mut()(member.entry.path, member.digests.and_then(|digests| digests.sha256));
+            }
+            ControlFlow::Continue(())
+        };
+        let add_unchanged = |path: &[u8]| receive.borrow_mut()(path, None);
+        (self.members)(&record.source)?.replay_with_unchanged(None, &mut add_member, &add_unchanged).ok().map(drop)
+    }
+}

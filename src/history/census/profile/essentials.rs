@@ -1,0 +1,192 @@
+//! Lists the *essential* files of a backup: its private keys, its settings, and the files that the user watches.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Not;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_core::{DirectoryRole, base_name_str, directory_role, name_words};
+
+use super::hash;
+use crate::census::place::stable_path;
+
+/// The list has at most this many files, apart from watched ones. Those nearest to the top come first.
+const MAX_FILES: usize = 256;
+
+/// A path in which each component is replaced by its hash.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct HashedPath(String);
+
+impl HashedPath {
+    /// Hashes a path of an archive or a census. Dates and versions in it make no difference.
+    pub fn of(path: &[u8]) -> Self {
+        let stable = stable_path(path);
+        let components = stable.split('/').filter(|component| !component.is_empty());
+        Self(components.map(|component| format!("{:08x}", hash(0, component.as_bytes()))).collect())
+    }
+
+    /// Whether this is `parent`, or lies below it.
+    pub fn is_within(&self, parent: &Self) -> bool {
+        self.0.starts_with(&parent.0)
+    }
+
+    /// Returns the hashes as text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    fn rank(&self) -> (usize, &str) {
+        (self.0.len(), &self.0)
+    }
+}
+
+/// The private keys, the settings and the watched files of a backup. Empty files are left out.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Essentials {
+    /// The files by their hashed paths.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<HashedPath, EssentialFile>,
+    /// The values of `--watch-item` that were looked for.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    watched: BTreeSet<HashedPath>,
+    /// The first path for which there was no room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cut: Option<HashedPath>,
+    /// Whether the archive lists files that it does not contain. A key among them is only recognised by its name.
+    #[serde(rename = "incremental", skip_serializing_if = "Not::not")]
+    pub(super) has_unchanged: bool,
+}
+
+/// A private key, a file of settings, or a watched file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct EssentialFile {
+    /// The path. Stored results omit it if the archive is encrypted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+    /// The size and the modification time, unless the archive only lists the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<(u64, i64)>,
+    /// A hash of the letters in its name.
+    letters: u32,
+    reason: EssentialReason,
+}
+
+/// Why a file is essential.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum EssentialReason {
+    Name,
+    Content,
+    #[default]
+    #[serde(other)]
+    Watched,
+}
+
+impl EssentialFile {
+    /// Whether the file is only listed because the user watched it.
+    pub fn is_only_watched(&self) -> bool {
+        self.reason == EssentialReason::Watched
+    }
+
+    /// Whether the new file `other` can be this one after a move, or its successor, like `key2.pem` after `key1.pem`.
+    pub fn may_have_become(&self, other: &Self) -> bool {
+        self.letters == other.letters || (self.version.is_some() && self.version == other.version)
+    }
+}
+
+impl Essentials {
+    pub(super) fn watching(paths: &[String]) -> Self {
+        Self { watched: paths.iter().map(|path| HashedPath::of(path.as_bytes())).collect(), ..Self::default() }
+    }
+
+    pub(super) fn add(&mut self, path: String, version: Option<(u64, i64)>, reason: EssentialReason) {
+        let hashed = HashedPath::of(path.as_bytes());
+        if !self.watched.contains(&hashed) && (reason == EssentialReason::Watched || !self.has_room_for(&hashed)) {
+            return;
+        }
+        let letters = name_words(base_name_str(&path)).fold(0, |sum, word| hash(sum, word.as_bytes()));
+        self.files.entry(hashed).or_insert(EssentialFile { path: Some(path), version, letters, reason });
+        if self.files.len() > MAX_FILES + self.watched.len() {
+            let others = self.files.keys().filter(|path| !self.watched.contains(path));
+            self.cut = others.max_by_key(|path| path.rank()).cloned();
+            self.files.retain(|path, _| Some(path) != self.cut.as_ref());
+        }
+    }
+
+    fn has_room_for(&self, path: &HashedPath) -> bool {
+        self.cut.as_ref().is_none_or(|cut| path.rank() < cut.rank())
+    }
+
+    /// Whether all these values of `--watch-item` were looked for.
+    pub fn has_watched(&self, paths: &[String]) -> bool {
+        paths.iter().all(|path| self.watched.contains(&HashedPath::of(path.as_bytes())))
+    }
+
+    /// Whether a file of another backup is known to be missing or empty in this one.
+    pub fn proves_absence(&self, path: &HashedPath, file: &EssentialFile) -> bool {
+        let would_be_listed = match file.reason {
+            _ if self.watched.contains(path) => true,
+            EssentialReason::Name => self.has_room_for(path),
+            EssentialReason::Content => self.has_room_for(path) && !self.has_unchanged,
+            EssentialReason::Watched => false,
+        };
+        would_be_listed && !self.files.contains_key(path)
+    }
+
+    /// Removes the paths, and keeps only their hashes.
+    pub fn forget_names(&mut self) {
+        self.files.values_mut().for_each(|file| file.path = None);
+    }
+}
+
+/// Whether a file is named like a key or like settings. Stored profiles rely on each name that it accepts, so one that
+/// is removed would look lost.
+pub(super) fn has_essential_name(name: &[u8]) -> bool {
+    const LAST_WORDS: [&[u8]; 11] = [
+        b"config",
+        b"configuration",
+        b"conf",
+        b"settings",
+        b"secret",
+        b"secrets",
+        b"credentials",
+        b"compose",
+        b"env",
+        b"key",
+        b"parameters",
+    ];
+    let Some(dot) = name.iter().rposition(|byte| *byte == b'.') else {
+        return matches!(name, b"config" | b"credentials" | b"authorized_keys" | b"id_rsa" | b"id_ed25519");
+    };
+    let (stem, suffix) = name.split_at(dot);
+    let ends_with = |word: &&[u8]| {
+        let start = stem.len().saturating_sub(word.len());
+        let (before, end) = stem.split_at(start);
+        // `AppConfig.php` is a class, and `monkey.py` is no key.
+        end == *word && before.last().is_none_or(|letter| !letter.is_ascii_alphabetic())
+    };
+    match suffix {
+        b".env" | b".key" | b".p12" | b".pfx" | b".jks" | b".keytab" | b".kdbx" | b".htpasswd" => true,
+        b".conf" | b".cfg" | b".cnf" | b".ini" => true,
+        b".php" | b".py" | b".rb" | b".json" | b".xml" | b".yml" | b".yaml" | b".toml" | b".pem" => {
+            LAST_WORDS.iter().any(ends_with) || matches!(stem, b"LocalSettings" | b"config.inc" | b"privkey")
+        }
+        b".local" | b".prod" | b".production" => stem == b".env",
+        _ => false,
+    }
+}
+
+/// Whether updates and users add and remove the files of this directory, whatever their names.
+pub(super) fn has_foreign_files(directory: &str) -> bool {
+    use DirectoryRole::{Application, Foreign, HashedData, Uploads};
+    // `/media` and `/usr` are directories of the system.
+    let below_system = directory.strip_prefix("media/").unwrap_or(directory);
+    ["usr/lib/", "usr/share/", "usr/src/"].iter().any(|packages| directory.starts_with(packages))
+        || below_system
+            .split('/')
+            .any(|name| matches!(directory_role(name), Some(Application | Foreign | HashedData | Uploads)))
+}

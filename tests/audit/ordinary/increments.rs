@@ -1,0 +1,120 @@
+//! Increments without listings, which `tar --newer` and lists of files produce. The oracle is the source directory.
+
+use support::shell::Shell;
+
+use super::{codes, json_of, names};
+
+/// Defines `at DAY`, the time of a backup, and `work DAY`, which changes the site on the day before it. `pack DAY FILE
+/// OPTION...` runs tar.
+const JOB: &str = r#"
+    at() { date -u -d "2020-03-01 03:00 UTC $1 days $2" '+%F %T UTC'; }
+    on() { date -u -d "$(at $1 '')" +%F; }
+    work() { seq $1 90 | tee site/disk/a/new$1 > site/disk/b/$1; touch -d "$(at $1 '-9 hours')" site/disk/{a,a/new$1,b/$1}; }
+    pack() { tar -czf "b/$2" "${@:3}" 2>/dev/null; touch -d "$(at $1 '')" "b/$2"; }
+    newer() { pack $1 $2 --newer-mtime="$(at $3 '')" "${@:4}" site; }
+    listed() { pack $1 $2 $(find site -type f -newermt "$(at $3 '')"); }
+"#;
+
+fn site() -> Shell {
+    Shell::new(
+        "mkdir -p b site/disk/{a,b,c,d}; for n in $(seq 30); do seq $n 900 | tee site/disk/{a,b,c,d}/$n >/dev/null; done
+         find site -exec touch -d 2019-06-01 {} +",
+    )
+}
+
+fn command(day: usize, options: &str) -> String {
+    format!("{JOB} veritar audit b --max-age 30h --at $(on {day})T07:00:00Z {options}")
+}
+
+fn exit_code(shell: &Shell, day: usize, options: &str) -> i32 {
+    shell.run(&command(day, options)).0
+}
+
+fn assert_restores(shell: &Shell, day: usize, options: &str) {
+    let (exit, report) = json_of(shell, &command(day, options));
+    assert_eq!((exit, names(&report).len(), codes(&report["series"][0])), (0, 1, vec![]), "{}", report["series"]);
+    let step = report["series"][0]["steps"][0]["command"].as_str().unwrap();
+    shell.ok(&format!("{step}; diff -r site restored-*/site; rm -r restored-*"));
+}
+
+#[test]
+fn a_chain_restores_its_source_and_needs_every_link() {
+    for (full, increment, option) in [
+        ("pack 0 www-$(on 0).tgz site", "listed $n www-$(on $n)-inc.tgz $m", ""),
+        ("pack 0 $(on 0)-F.tgz -V $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m -V $(ls b | tail -1)", ""),
+        ("pack 0 $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m --posix -V $(ls b | tail -1)", ""),
+        ("pack 0 www-$(on 0).tgz site", "newer $n www-$(on $n).tgz $m", "--incremental 'www-*'"),
+        ("pack 0 base-$(on 0).tgz site", "listed $n changes-$(on $n).tgz $m", "--incremental 'base-*'"),
+        ("pack 0 all.1.tgz site", "listed $n all.$((n == 3 ? 11 : 100 + n)).tgz $m", "--incremental 'all.*'"),
+    ] {
+        let shell = site();
+        shell.ok(&format!("{JOB} {full}; for n in 1 2 3 4; do m=$((n - 1)); work $n; {increment}; done"));
+        if !option.is_empty() {
+            let (exit, report, _) = shell.run(&command(4, "--quiet"));
+            assert!(exit == 1 && report.contains(option), "{increment}: {report}");
+        }
+        let options = format!("{option} --results r");
+        assert_restores(&shell, 4, &options);
+
+        for link in [1, 3] {
+            shell.ok(&format!("mkdir away; mv b/$(ls -tr b | sed -n {link}p) away"));
+            assert_ne!(exit_code(&shell, 4, &options), 0, "{increment} without link {link}");
+            if link == 1 && !option.contains("base") {
+                assert_ne!(exit_code(&shell, 4, option), 0, "{increment} without its full backup and its results");
+            }
+            shell.ok("mv away/* b; rmdir away");
+        }
+    }
+}
+
+#[test]
+fn a_differential_backup_needs_only_the_full_one() {
+    let shell = site();
+    shell.ok(&format!("{JOB} pack 0 www-$(on 0).tgz site"));
+    for day in 1..5 {
+        shell.ok(&format!("{JOB} rm -f b/*inc*; work {day}; listed {day} www-$(on {day})-inc.tgz 0"));
+        assert_restores(&shell, day, "--results r");
+    }
+}
+
+#[test]
+fn a_night_without_changes_passes_but_an_unmounted_disk_does_not() {
+    let shell = site();
+    shell.ok(&format!("{JOB} pack 0 www-$(on 0).tgz site; work 1; newer 1 www-$(on 1).tgz 0; newer 2 www-$(on 2).tgz 1"));
+    assert_restores(&shell, 2, "--incremental www");
+
+    shell.ok("rm -r site/disk/*; touch -d 2019-01-01 site/disk");
+    for job in ["newer 3 www-$(on 3).tgz 2", "echo new > site/report; pack 3 www-$(on 3).tgz site"] {
+        shell.ok(&format!("{JOB} {job}"));
+        assert_eq!(exit_code(&shell, 3, "--incremental www"), 1, "{job}");
+    }
+}
+
+#[test]
+fn the_increments_of_tar_newer_are_never_ready_alone() {
+    let shell = site();
+    shell.ok(&format!("{JOB} for n in 1 2 3; do work $n; newer $n www-$(on $n).tgz $((n - 1)); done"));
+    assert_eq!(exit_code(&shell, 3, ""), 3);
+    assert_eq!(exit_code(&shell, 3, "--full www"), 0);
+}
+
+#[test]
+fn the_size_of_an_increment_never_becomes_usual() {
+    let shell = site();
+    let job = "work $n; seq 9000 > site/disk/a/new$n; pack $n www-$(on $n).tgz site/disk/a/new$n";
+    shell.ok(&format!("{JOB} pack 0 www-$(on 0).tgz site; for n in $(seq 7 7 49); do {job}; done"));
+    assert_eq!(exit_code(&shell, 49, ""), 1);
+}
+
+#[test]
+fn full_backups_are_not_taken_for_increments() {
+    for job in [
+        "work $n; pack $n acme-inc-$(on $n).tgz site",
+        "work $n; pack $n www-$(on $n).tgz -V www-$(on $((n - 1))).tgz site",
+        "rm -r site/*; for part in a b c; do seq 900 > site/$part$n; done; pack $n export-$(on $n).tgz site",
+    ] {
+        let shell = site();
+        shell.ok(&format!("{JOB} for n in 1 2 3; do {job}; done; rm b/*$(on 1)*"));
+        assert_restores(&shell, 3, "");
+    }
+}
