@@ -153,7 +153,7 @@ function readGroups() {
     steps: set.lossy_steps ?? set.steps,
     findings: set.findings,
   }));
-  return [...clusters, ...(report.series ?? []).map((series) => seriesGroup(series, read))];
+  return worstFirst([...clusters, ...(report.series ?? []).map((series) => seriesGroup(series, read))]);
 }
 
 /** A series that belongs to no cluster. `read` converts one of its backups. */
@@ -170,9 +170,11 @@ function seriesGroup(series, read) {
   const isFallback = toRestore.length > 0 && series.to_restore.at(-1) !== series.newest;
   return {
     title: `Series ${series.name}`,
+    name: series.name,
     isSeries: true,
     isUncounted: !series.counted,
     verdict: series.verdict,
+    newest,
     parts: [newest, isFallback && row("Last good", toRestore.at(-1))].filter(Boolean),
     earlier: [],
     toRestore,
@@ -480,7 +482,7 @@ function showReport() {
   const written = document.querySelector("time");
   written.textContent = minute(Date.parse(written.dateTime));
   const groups = readGroups();
-  document.getElementById("summary").append(element("div", {}, element("p", {}, overview(groups)), advice(groups)));
+  document.getElementById("summary").append(element("div", {}, element("p", {}, overview(groups)), summaryTable(groups), advice(groups)));
   // The list of findings shows so few of one archive already.
   const isShown = !report.sets && report.archives.length === 1 && groups[0].findings.length <= MAX_MESSAGES;
   const sections = [...groups.map(groupSection), ...(isShown ? [] : [rowSection(groups)])];

@@ -198,3 +198,29 @@ fn failures_come_first_and_dates_come_from_names() {
     let found = problems(&page, include_str!("order.js"));
     assert!(found.is_empty(), "{found:#?}");
 }
+
+#[test]
+fn an_audit_begins_with_a_table_of_its_series() {
+    if !program("chromium") {
+        return;
+    }
+    let shell = Shell::new(
+        r#"
+        mkdir b
+        archive() { echo "b/$1-$(date -u -d "$2 days ago" +%F).tar.gz"; }
+        for name in api blog chat crm docs erp forum git hr intranet jobs ldap mail news office pay shop vpn wiki zoo; do
+            mkdir $name
+            for ago in 4 3 2; do
+                seq $((9000 - ago)) > $name/$name.csv; tar -czf "$(archive $name $ago)" $name
+            done
+        done
+        truncate -s 900 "$(archive wiki 2)""#,
+    );
+    shell.fails("veritar audit b --report html=page.html", 1, &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let page = directory.path().join("page.html");
+    std::fs::write(&page, shell.read("page.html")).unwrap();
+
+    let found = problems(&page, include_str!("series.js"));
+    assert!(found.is_empty(), "{found:#?}");
+}
