@@ -10,6 +10,7 @@ mod losses;
 mod mail;
 mod memory;
 mod model;
+mod real_programs;
 mod schedules;
 mod sqlite_logs;
 mod steps;
