@@ -85,7 +85,7 @@ class Mornings:
             report = self.cron(mishap.name, day)
             # A finding that healthy mornings also have would not tell anyone about the mishap.
             is_news = codes(report) - self.false_alarms
-            is_reported = is_news and report.returncode == mishap.exit_code and re.search(mishap.item, report.stdout)
+            is_reported = is_news and report.returncode in mishap.exit_codes and re.search(mishap.item, report.stdout)
             if is_reported:
                 break
         self.count("mishaps", mishap.name, day, None if is_reported else describe(report))
@@ -96,7 +96,7 @@ class Mornings:
         remove(directory)
         directory.mkdir()
 
-        # Only the restored data decides. The steps refuse to replace a database of the server itself, such as `sys`.
+        # Only the restored data decides. The steps refuse to replace what every server has, such as `template1`.
         report = json.loads(self.audit(day, "--format", "json", stderr=subprocess.DEVNULL).stdout)
         log = ""
         for series in report.get("series", []):

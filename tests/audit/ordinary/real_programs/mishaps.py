@@ -16,8 +16,8 @@ MISHAP_DAYS = [12, 16]
 AUDIT_TIME = timedelta(hours=7)
 MAX_AGE_HOURS = 30
 
-WARNING = 0
-NOT_READY = 1
+WARNING = {0}
+NOT_READY = {1}
 
 
 @dataclass
@@ -30,7 +30,7 @@ class Mishap:
     night: Callable
     # A pattern for the item that the report must name.
     item: str
-    exit_code: int
+    exit_codes: set
 
 
 def snapshot(history, name, day):
@@ -90,7 +90,9 @@ def unmount_source(_job, back_up):
 def mishaps_from(day, job):
     """Yields the mishaps that take the place of the healthy night of `day`."""
     if day == HEALTHY_DAYS.stop:
-        yield Mishap("frozen", range(day, day + 7), keep_data, job.label, WARNING)
+        # An increment without a listing is the same empty tar for unchanged data and for an unmounted disk.
+        exit_codes = WARNING if job.restores_deletions else WARNING | NOT_READY
+        yield Mishap("frozen", range(day, day + 7), keep_data, job.label, exit_codes)
     if day not in MISHAP_DAYS:
         return
 
@@ -101,7 +103,7 @@ def mishaps_from(day, job):
     yield Mishap("truncated", one_night, truncate_newest, job.label, NOT_READY)
 
     if not isinstance(job.source, Website):
-        yield Mishap("lost-database", one_night, drop_database, "shop_eu", NOT_READY)
+        yield Mishap("lost-database", one_night, drop_database, "shop[-_]eu", NOT_READY)
         return
 
     yield Mishap("unmounted", one_night, unmount_source, job.label, NOT_READY)
