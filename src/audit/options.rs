@@ -88,6 +88,8 @@ pub struct SeriesOptions {
     pub full: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub skipped: Vec<SkippedFile>,
+    /// The paths of the archives that are symbolic links.
+    pub links: BTreeSet<String>,
     /// The files that the user has excluded. They still exist, so no skipped file has replaced them.
     pub excluded: Vec<SkippedFile>,
     /// The names of the deleted and the rejected archives whose series the user has ended.

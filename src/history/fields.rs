@@ -131,11 +131,20 @@ impl<'a> SplitPath<'a> {
 
     /// Like [`Self::of`], but the letters and digits at the offset `id_start` are known to be an identifier.
     pub(crate) fn with_id(path: &'a str, id_start: Option<usize>) -> Self {
+        Self::split(path, id_start, repetition(path).unwrap_or_default())
+    }
+
+    /// Returns all fields of a name, including those that only repeat its start.
+    pub(crate) fn all_fields(name: &'a str) -> Vec<Field<'a>> {
+        Self::split(name, None, 0..0).fields
+    }
+
+    fn split(path: &'a str, id_start: Option<usize>, skipped: Range<usize>) -> Self {
         let name_start = path.rfind('/').map_or(0, |slash| slash + 1);
         let mut splitter = Splitter { path, name_start, ..Splitter::default() };
         let mut end = 0;
         for (start, run) in runs(path) {
-            if start < end {
+            if start < end || skipped.contains(&start) {
                 continue;
             }
             if path.get(end..start).is_some_and(|between| between.contains('/')) {
@@ -238,12 +247,6 @@ impl<'a> Splitter<'a> {
     }
 
     fn push_word(&mut self, word: &'a str) {
-        // A word that the file name repeats after a month says nothing new.
-        let is_month = |field: &Field<'_>| field.is_in_file_name && matches!(field.kind, FieldKind::Month(_));
-        let mut known = self.split.words.rsplit('/').take(1).flat_map(|words| words.split(' '));
-        if self.split.fields.iter().any(is_month) && known.any(|known| known == word) {
-            return;
-        }
         self.split.words.extend([word, " "]);
         self.word_count = self.word_count.saturating_add(1);
     }
@@ -262,6 +265,19 @@ impl<'a> Splitter<'a> {
             is_in_file_name: start >= self.name_start,
         });
     }
+}
+
+/// Returns the part of a file name that repeats its start after a date, like the second `db1` in `db1_2026.May.db1.sql`.
+fn repetition(path: &str) -> Option<Range<usize>> {
+    let name = veritar_core::base_name_str(path);
+    let stem = name.rsplit_once('.')?.0;
+    stem.match_indices('.').find_map(|(dot, _)| {
+        let part = stem.get(dot + 1..)?.split('.').next().filter(|part| part.contains(char::is_alphabetic))?;
+        let between = stem.get(..dot)?.strip_prefix(part)?.strip_prefix(['_', '-'])?;
+        let follows_month = matches!(meaning(between.rsplit('.').next()?), Some(Meaning::Field(FieldKind::Month(_))));
+        let start = path.len() - name.len() + dot + 1;
+        follows_month.then_some(start..start + part.len())
+    })
 }
 
 /// Returns the runs of letters and digits in `text`, with their offsets. Everything outside ASCII counts as a letter.

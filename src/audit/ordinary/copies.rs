@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use veritar_core::{base_name_str, parent_path_str};
-use veritar_history::directory_words;
 use veritar_history::document::ArchiveRecord;
+use veritar_history::{date_in, words_of};
 
 use super::grouping::Group;
 use crate::options::AuditOptions;
@@ -29,41 +29,70 @@ fn existing<'a>(group: &Group<'a>) -> impl Iterator<Item = (usize, &'a ArchiveRe
     group.records().filter(|(_, record)| !record.is_deleted)
 }
 
-/// Returns how well a series shows its history. Of two with the same file, the better one has the original.
-fn standing(group: &Group<'_>) -> (bool, usize) {
-    let runs: BTreeSet<_> = existing(group).map(|(_, record)| (FileIdentity::of(record), record.modified)).collect();
-    (group.is_dated(), runs.len())
+/// How well a series shows its history. Of two with the same file, the better one has the original.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Standing {
+    has_own_files: bool,
+    is_dated: bool,
+    /// The number of different files that exist.
+    versions: usize,
 }
 
-/// Finds the series whose files are all links to the archives of another, or copies of its newest one. Returns the
-/// record index of each such file, with that of its original.
+impl Standing {
+    fn of(group: &Group<'_>, links: &BTreeSet<String>) -> Self {
+        let versions: BTreeSet<_> = existing(group).map(|(_, record)| FileIdentity::of(record)).collect();
+        let has_own_files = existing(group).any(|(_, record)| !links.contains(&record.source));
+        Self { has_own_files, is_dated: group.is_dated(), versions: versions.len() }
+    }
+}
+
+/// An archive of which other files may be links or copies.
+struct Original<'a> {
+    index: usize,
+    record: &'a ArchiveRecord,
+    standing: Standing,
+    is_newest: bool,
+}
+
+impl Original<'_> {
+    /// Whether `twin` is only another name for this archive. It has the same bytes, and its series has this `standing`.
+    fn has_alias(&self, twin: &ArchiveRecord, standing: Standing) -> bool {
+        if standing >= self.standing || twin.verdict != self.record.verdict {
+            return false;
+        }
+        let is_current_copy = self.is_newest && standing.versions == 1 && twin.modified >= self.record.modified;
+        let has_same_time = twin.modified == self.record.modified;
+        if standing.is_dated {
+            return is_current_copy && twin.file_name() == self.record.file_name();
+        }
+        // Two sources can have the same archive as long as nothing changes.
+        let is_copy = self.standing.versions > 1 && (is_current_copy || (self.standing.is_dated && has_same_time));
+        is_copy || (!standing.has_own_files && has_same_time)
+    }
+}
+
+/// Finds the series whose files are all links to the archives of another, or copies of them. Returns the record index
+/// of each such file, with that of its original. `links` are the paths of the symbolic links.
 ///
 /// A mirror has dates and a history of its own, and so remains a series. A copy that falls behind becomes one.
-pub(super) fn aliases<'a>(groups: &[&'a Group<'a>]) -> BTreeMap<usize, usize> {
-    let mut originals = BTreeMap::<FileIdentity<'_>, Vec<_>>::new();
+pub(super) fn aliases(groups: &[&Group<'_>], links: &BTreeSet<String>) -> BTreeMap<usize, usize> {
+    let mut originals = BTreeMap::<FileIdentity<'_>, Vec<Original<'_>>>::new();
     for group in groups {
-        let (standing, newest) = (standing(group), existing(group).last().map(|(_, record)| FileIdentity::of(record)));
+        let standing = Standing::of(group, links);
+        let newest = existing(group).last().map(|(_, record)| FileIdentity::of(record));
         for (index, record) in existing(group) {
             let identity = FileIdentity::of(record);
-            originals.entry(identity).or_default().push((standing, newest == Some(identity), index, record));
+            let is_newest = newest == Some(identity);
+            originals.entry(identity).or_default().push(Original { index, record, standing, is_newest });
         }
     }
 
     let mut aliases = BTreeMap::new();
     for group in groups.iter().filter(|group| !group.is_declared) {
-        let own_standing @ (is_dated, runs) = standing(group);
-        let with_original = |(index, alias): (usize, &ArchiveRecord)| {
-            let twins = originals.get(&FileIdentity::of(alias))?.iter();
-            let mut better =
-                twins.filter(|(standing, .., twin)| *standing > own_standing && twin.verdict == alias.verdict);
-            let (.., original, _) = better.find(|((is_twin_dated, _), is_newest, _, twin)| {
-                let is_current_copy = *is_newest && runs == 1 && alias.modified >= twin.modified;
-                match is_dated {
-                    true => is_current_copy && alias.file_name() == twin.file_name(),
-                    false => is_current_copy || (*is_twin_dated && alias.modified == twin.modified),
-                }
-            })?;
-            Some((index, *original))
+        let standing = Standing::of(group, links);
+        let with_original = |(index, record): (usize, &ArchiveRecord)| {
+            let twins = originals.get(&FileIdentity::of(record))?;
+            Some((index, twins.iter().find(|original| original.has_alias(record, standing))?.index))
         };
         aliases.extend(existing(group).map(with_original).collect::<Option<Vec<_>>>().unwrap_or_default());
     }
@@ -94,7 +123,7 @@ pub(super) fn exempt_occasional(groups: &mut [Group<'_>], options: &AuditOptions
 
 /// What the names and the newest archive of a series say about the thing that it backs up.
 struct Source<'a> {
-    directories: Vec<String>,
+    directories: Vec<&'a str>,
     words: BTreeSet<String>,
     newest: &'a ArchiveRecord,
     files: BTreeSet<FileIdentity<'a>>,
@@ -104,9 +133,14 @@ impl<'a> Source<'a> {
     fn of(group: &Group<'a>) -> Option<Self> {
         let (_, newest) = existing(group).last()?;
         let words = base_name_str(&group.name).split(|letter: char| !letter.is_alphanumeric());
-        let directories = parent_path_str(newest.path()).split('/').flat_map(directory_words);
+        // A date or a tier such as `weekly` does not say where a backup comes from.
+        let names_origin = |name: &&str| {
+            let has_number = name.contains(|letter: char| letter.is_ascii_digit()) && date_in(name).is_none();
+            has_number || !words_of(name).is_empty()
+        };
+        let directories = parent_path_str(newest.path()).split('/').filter(names_origin);
         Some(Self {
-            directories: directories.map(|word| word.to_owned()).collect(),
+            directories: directories.collect(),
             words: words.filter(|word| !word.is_empty()).map(str::to_owned).collect(),
             newest,
             files: group.records().map(|(_, record)| FileIdentity::of(record)).collect(),

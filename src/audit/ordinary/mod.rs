@@ -1,13 +1,14 @@
 //! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
 //!
 //! ```text
-//! records ──► grouping ──► joins ──► jobs ──► copies, cluster_signs ──► backup ──► checks ──► runs
+//! records ──► grouping ──► joins ──► jobs ──► copies, cluster_signs ──► backup ──► checks ──► across, runs
 //!                                                                         ▲          ▲
 //!                                                             levels, links          chain_gaps, mounts, trends,
 //!                                                                                    frozen, lost_files
 //! ```
 //! The crate `history` defines [series and records](veritar_history#terms). A record is referred to by its index.
 
+mod across;
 mod backup;
 mod chain_gaps;
 mod checks;
@@ -36,9 +37,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, Location, escaped_short, human_duration, shell_quoted};
+use veritar_core::{Finding, human_duration, shell_quoted};
+use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{ItemKind, Loss, strays};
 
 use crate::alarms::{is_alarming_in_series, warns_of_loss};
 use crate::details::Details;
@@ -114,8 +115,8 @@ pub struct Series {
     pub verdict: Readiness,
     /// The findings about the series, such as a missing backup.
     pub findings: Vec<Finding>,
-    /// The positions in `findings` of the warnings that a quiet audit has printed often enough for now.
-    pub(crate) postponed: BTreeSet<usize>,
+    /// The positions in `findings` of the warnings that a quiet audit leaves out this time.
+    pub(crate) muted: BTreeSet<usize>,
     /// Whether the next backup seems to be running.
     is_being_written: bool,
     /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
@@ -160,7 +161,7 @@ impl Series {
         let is_printed = move |(position, finding): &(usize, &Finding)| match finding.severity {
             Severity::Error => true,
             Severity::Warning => {
-                fails_on_warnings || (is_alarming_in_series(finding) && !self.postponed.contains(position))
+                fails_on_warnings || (is_alarming_in_series(finding) && !self.muted.contains(position))
             }
             Severity::Info => false,
         };
@@ -328,7 +329,7 @@ impl<'a> AllSeries<'a> {
 
         let is_cluster_certain = self.groups.iter().any(|(_, sign)| matches!(sign, Some(ClusterSign::Proof(_))));
         let audited = self.groups.iter().map(|(group, _)| group).filter(|group| self.why_left_out(group).is_none());
-        let aliases = copies::aliases(&audited.collect::<Vec<_>>());
+        let aliases = copies::aliases(&audited.collect::<Vec<_>>(), &options.series.links);
         for (group, sign) in &self.groups {
             let is_in_cluster = |(index, record): (usize, &ArchiveRecord)| self.is_in_cluster(index, record);
             if !is_cluster_certain && group.records().any(is_in_cluster) {
@@ -351,9 +352,7 @@ impl<'a> AllSeries<'a> {
                 },
             }
         }
-        self.report_incomplete_runs(&mut audit.listed, details);
-        self.warn_of_strays(&mut audit.listed);
-        self.warn_of_broad_acceptances(&mut audit.listed);
+        self.compare_series(&mut audit.listed, details);
 
         let files = self.groups.iter().flat_map(|(group, _)| &group.members).map(|member| member.file);
         let in_series: BTreeSet<&str> =
@@ -376,74 +375,6 @@ impl<'a> AllSeries<'a> {
         let is_unused = |name: &&String| !self.groups.iter().any(|(group, _)| group.matches(name));
         audit.unknown_names.extend(options.series.incremental.iter().filter(is_unused).cloned());
         audit
-    }
-
-    fn report_incomplete_runs(&self, listed: &mut [Series], details: &dyn Details) {
-        for run in runs::incomplete(listed, self.options.restore_time) {
-            let witness = escaped_short(listed[run.witness].name.as_bytes());
-            let series = &mut listed[run.missing];
-            let is_reported = series.findings.iter().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
-            let Some(newest) = series.newest().filter(|_| !is_reported) else { continue };
-
-            let census = newest.record.and_then(|index| details.census(index)).unwrap_or_default();
-            let has_database = census.items.values().any(|item| item.kind == ItemKind::Database && item.amount() > 0);
-            let may_skip_a_run = self.options.max_age.is_some_and(|limit| limit.as_secs() >= 2 * run.interval);
-            let severity = if has_database && !may_skip_a_run { Severity::Error } else { Severity::Warning };
-
-            let (date, name) = (run.time.strftime("%Y-%m-%d"), escaped_short(series.name.as_bytes()));
-            let message = format!("the run of {date} wrote {witness}, but unlike the three runs before, not {name}");
-            let fix = Some(format!("{} {}", code::AUDIT_RUN_INCOMPLETE.fix, checks::how_to_ignore(&series.name)));
-            let finding = Finding::new(&code::AUDIT_RUN_INCOMPLETE, Location::whole(), message);
-            series.add(Finding { fix, severity, ..finding }, self.options);
-        }
-    }
-
-    /// Adds a warning to the oldest of each set of similar files that could not be grouped.
-    fn warn_of_strays(&self, listed: &mut [Series]) {
-        let groups = self.groups.iter().map(|(group, _)| group).filter(|group| !group.is_declared);
-        let single = |group: &Group<'a>| {
-            let [only] = &group.members[..] else { return None };
-            let position = listed.binary_search_by(|series| series.name.cmp(&group.name)).ok()?;
-            Some((position, (only.file.describe(), only.dated.time?)))
-        };
-        let (positions, singles): (Vec<usize>, Vec<_>) = groups.filter_map(single).unzip();
-        for found in strays(&singles, self.options.restore_time) {
-            let Some(series) = found.indexes.first().and_then(|oldest| listed.get_mut(*positions.get(*oldest)?)) else {
-                continue;
-            };
-            let advice = match (&found.rule, self.options.max_age) {
-                (Some(rule), _) => {
-                    format!("if they are backups of the same thing, add `--group {}`", shell_quoted(rule))
-                }
-                (None, None) => "set a limit with --max-age".to_owned(),
-                (None, Some(_)) => continue,
-            };
-            let message = format!(
-                "{} is the oldest of {} similar files that each count as a series, so their ages and sizes were not \
-                 compared; {advice}",
-                escaped_short(series.name.as_bytes()),
-                found.indexes.len()
-            );
-            series.add(Finding::new(&code::AUDIT_UNGROUPED, Location::whole(), message), self.options);
-        }
-    }
-
-    /// Adds a warning for each loss that an acceptance of a mere item hides, if the loss is new or the acceptance also
-    /// applies to another series.
-    fn warn_of_broad_acceptances(&self, listed: &mut [Series]) {
-        let mut series_by_item = BTreeMap::<String, BTreeSet<String>>::new();
-        for series in listed.iter() {
-            for hidden in &series.hidden_losses {
-                series_by_item.entry(hidden.accepted.item.clone()).or_default().insert(series.name.clone());
-            }
-        }
-        for series in listed {
-            for hidden in std::mem::take(&mut series.hidden_losses) {
-                if hidden.is_new || series_by_item.get(&hidden.accepted.item).is_some_and(|names| names.len() > 1) {
-                    series.add(hidden.warning, self.options);
-                }
-            }
-        }
     }
 
     fn is_in_cluster(&self, index: usize, record: &ArchiveRecord) -> bool {

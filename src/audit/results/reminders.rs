@@ -41,7 +41,7 @@ impl Results {
                 if reminder.printed < FIRST_RUNS || now.duration_since(reminder.last).abs() >= INTERVAL {
                     reminder = Reminder { printed: reminder.printed.saturating_add(1), last: now };
                 } else {
-                    series.postponed.insert(position);
+                    series.muted.insert(position);
                 }
                 current.insert(key, reminder);
             }

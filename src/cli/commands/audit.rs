@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -69,6 +70,8 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     if !auditing.series.skipped.is_empty() {
         auditing.series.excluded = found.excluded.iter().map(SkippedFile::at).collect();
     }
+    let links = found.paths.iter().filter(|path| path.file().is_some_and(Path::is_symlink));
+    auditing.series.links = links.map(ArchivePath::name).collect();
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let inputs = Inputs::of_audit(args, &found.paths);

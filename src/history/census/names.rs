@@ -17,7 +17,7 @@ pub(super) fn stable_name(name: &str) -> Cow<'_, str> {
         return Cow::Borrowed(name);
     }
 
-    let fields = SplitPath::of(name).fields;
+    let fields = SplitPath::all_fields(name);
     // Without a date, a UUID more likely names a tenant than a run.
     if matches!(fields[..], [only] if only.kind == FieldKind::Id && only.text.contains('-')) {
         return Cow::Borrowed(name);

@@ -80,7 +80,9 @@ fn a_differential_backup_needs_only_the_full_one() {
 #[test]
 fn a_night_without_changes_passes_but_an_unmounted_disk_does_not() {
     let shell = site();
-    shell.ok(&format!("{JOB} pack 0 www-$(on 0).tgz site; work 1; newer 1 www-$(on 1).tgz 0; newer 2 www-$(on 2).tgz 1"));
+    shell.ok(&format!(
+        "{JOB} pack 0 www-$(on 0).tgz site; work 1; newer 1 www-$(on 1).tgz 0; newer 2 www-$(on 2).tgz 1"
+    ));
     assert_restores(&shell, 2, "--incremental www");
 
     shell.ok("rm -r site/disk/*; touch -d 2019-01-01 site/disk");

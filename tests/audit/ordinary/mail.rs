@@ -11,7 +11,7 @@ const JOB: &str = r#"
     save() { mkdir -p "$(dirname "b/$2")"; cat > "b/$2"; touch -d "$(on $1) 03:00 UTC" "b/$2"; }
     dump() {
         printf -- '-- MySQL dump 10.13  Distrib 8.0.36, for Linux (x86_64)\n--\n-- Host: localhost    Database: %s\n' $1
-        printf 'CREATE TABLE `items` (\n  `id` int\n);\n'
+        printf 'CREATE TABLE `%s` (\n  `id` int\n);\n' users items
         [ $2 = 0 ] || printf 'INSERT INTO `items` VALUES %s;\n' $(seq -s, -f '(%g)' $2)
         printf -- '-- Dump completed on %s  3:00:00\n' $(on $3)
     }
@@ -72,7 +72,8 @@ fn frozen_data_is_reported_on_the_seventh_morning() {
     for job in [
         format!("{frozen} | save $n shop-$(on $n).sql"),
         format!("{frozen} > shop.sql; echo $n > day; tar -c shop.sql day | save $n site-$(on $n).tar"),
-        "[ $n -gt 5 ] || seq 50$n > data; echo $n > job.log; tar -c data job.log | save $n site-$(on $n).tar".to_owned(),
+        "[ $n -gt 5 ] || seq 50$n > data; echo $n > job.log; tar -c data job.log | save $n site-$(on $n).tar"
+            .to_owned(),
     ] {
         let job = format!("{job}; dump atlas 70 $n | save $n atlas-$(on $n).sql");
         let shell = after(&format!("for n in $(seq 0 10); do {job}; done"));
@@ -82,7 +83,7 @@ fn frozen_data_is_reported_on_the_seventh_morning() {
     }
 }
 
-const SITE: &str = "mkdir -p site/{app,cache,vendor/lib}; for n in $(seq 20); do seq $n 500 > site/app/page$n; done
+const SITE: &str = "mkdir -p site/{app,cache,vendor/lib}; for i in $(seq 20); do seq $i 500 > site/app/page$i; done
     for file in .env config.php ledger cache/a.conf vendor/lib/config.php; do echo $file > site/$file; done";
 
 #[test]
@@ -105,7 +106,10 @@ fn lost_keys_and_settings_are_reported_until_they_are_accepted() {
         let mut text = String::new();
         for day in 4..9 {
             text = mail(&shell, day, job, &options).1;
-            assert!(["site/.env", "site/signer", "site/ledger"].iter().all(|name| text.contains(name)), "{job}: {text}");
+            assert!(
+                ["site/.env", "site/signer", "site/ledger"].iter().all(|name| text.contains(name)),
+                "{job}: {text}"
+            );
             assert!(text.trim_end().ends_with("3 warnings about lost data") && !text.contains("extract"), "{text}");
         }
         let accepted: Vec<&str> = text.split('`').filter(|part| part.starts_with("--accept-loss")).collect();
@@ -120,7 +124,8 @@ fn lost_keys_and_settings_are_reported_until_they_are_accepted() {
 fn other_lost_files_get_a_note() {
     for (tar, options) in [("tar", ""), ("tar", "--results r"), ("tar -g snapshot", "")] {
         let job = format!("{tar} -c site | save $n site-$(on $n).tar");
-        let change = "rm site/app/page{1,2} site/cache/*; mv site/app/{page3,renamed}; rm site/ledger; echo 2 > site/app/ledger";
+        let change =
+            "rm site/app/page{1,2} site/cache/*; mv site/app/{page3,renamed}; rm site/ledger; echo 2 > site/app/ledger";
         let change = if tar == "tar" { change } else { "rm site/app/page{1,2}" };
         let shell = after(&format!("{SITE}; for n in 0 1 2; do {job}; done; {change}; n=3; {job}"));
         let report = shell.ok(&command(3, options));
@@ -151,7 +156,9 @@ fn copies_under_any_name_cause_no_alarm_until_they_fall_behind() {
 
 #[test]
 fn different_databases_are_never_one_series() {
-    let shell = after("for n in 0 1 2; do dump shop 500 $n | save $n backup-${n}1.sql; dump crm 9 $n | save $n backup-${n}2.sql; done");
+    let shell = after(
+        "for n in 0 1 2; do dump shop 500 $n | save $n backup-${n}1.sql; dump crm 9 $n | save $n backup-${n}2.sql; done",
+    );
     let (exit, report) = json_of(&shell, &command(2, ""));
     assert_eq!((exit, names(&report)), (0, vec!["backup-*.sql (crm)", "backup-*.sql (shop)"]));
 }

@@ -100,7 +100,7 @@ pub(super) fn check_series(
         interval_days: schedule.as_ref().and_then(Schedule::interval_days),
         max_age: checks.max_age(),
         findings: checks.findings,
-        postponed: BTreeSet::new(),
+        muted: BTreeSet::new(),
         is_being_written: group
             .members
             .iter()

@@ -1,0 +1,110 @@
+//! Adds the findings that come from comparing the series with each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, Location, escaped_short, shell_quoted};
+use veritar_history::document::DatabaseKind::{PostgresCustom, PostgresDirectory, PostgresSql};
+use veritar_history::document::{ArchiveRecord, Database};
+use veritar_history::{ItemKind, strays};
+
+use super::grouping::Group;
+use super::{AllSeries, Series, checks, runs};
+use crate::details::Details;
+
+impl<'a> AllSeries<'a> {
+    pub(super) fn compare_series(&self, listed: &mut [Series], details: &dyn Details) {
+        self.report_incomplete_runs(listed, details);
+        self.mute_maintenance_databases(listed);
+        self.warn_of_strays(listed);
+        self.warn_of_broad_acceptances(listed);
+    }
+
+    fn report_incomplete_runs(&self, listed: &mut [Series], details: &dyn Details) {
+        for run in runs::incomplete(listed, self.options.restore_time) {
+            let witness = escaped_short(listed[run.witness].name.as_bytes());
+            let series = &mut listed[run.missing];
+            let is_reported = series.findings.iter().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
+            let Some(newest) = series.newest().filter(|_| !is_reported) else { continue };
+
+            let census = newest.record.and_then(|index| details.census(index)).unwrap_or_default();
+            let has_database = census.items.values().any(|item| item.kind == ItemKind::Database && item.amount() > 0);
+            let may_skip_a_run = self.options.max_age.is_some_and(|limit| limit.as_secs() >= 2 * run.interval);
+            let severity = if has_database && !may_skip_a_run { Severity::Error } else { Severity::Warning };
+
+            let (date, name) = (run.time.strftime("%Y-%m-%d"), escaped_short(series.name.as_bytes()));
+            let message = format!("the run of {date} wrote {witness}, but unlike the three runs before, not {name}");
+            let fix = Some(format!("{} {}", code::AUDIT_RUN_INCOMPLETE.fix, checks::how_to_ignore(&series.name)));
+            let finding = Finding::new(&code::AUDIT_RUN_INCOMPLETE, Location::whole(), message);
+            series.add(Finding { fix, severity, ..finding }, self.options);
+        }
+    }
+
+    /// A job that dumps every database of PostgreSQL also dumps the two empty ones that each server has. They are only
+    /// alarming if no other dump has data.
+    fn mute_maintenance_databases(&self, listed: &mut [Series]) {
+        let newest = |series: &Series| self.records.get(series.newest()?.record?);
+        let has_data = |record: &ArchiveRecord| {
+            let is_of_postgres =
+                |dump: &Database| matches!(dump.kind, PostgresSql | PostgresCustom | PostgresDirectory);
+            record.facts().other_databases.iter().any(|dump| is_of_postgres(dump) && !dump.is_empty)
+        };
+        if !listed.iter().filter_map(newest).any(has_data) {
+            return;
+        }
+        for series in listed {
+            let name = newest(series).and_then(ArchiveRecord::database_name).unwrap_or(&series.label);
+            if matches!(name, "postgres" | "template1") {
+                series.muted.extend(series.findings.iter().position(|finding| *finding.code == code::DUMP_NO_TABLE));
+            }
+        }
+    }
+
+    /// Adds a warning to the oldest of each set of similar files that could not be grouped.
+    fn warn_of_strays(&self, listed: &mut [Series]) {
+        let groups = self.groups.iter().map(|(group, _)| group).filter(|group| !group.is_declared);
+        let single = |group: &Group<'a>| {
+            let [only] = &group.members[..] else { return None };
+            let position = listed.binary_search_by(|series| series.name.cmp(&group.name)).ok()?;
+            Some((position, (only.file.describe(), only.dated.time?)))
+        };
+        let (positions, singles): (Vec<usize>, Vec<_>) = groups.filter_map(single).unzip();
+        for found in strays(&singles, self.options.restore_time) {
+            let Some(series) = found.indexes.first().and_then(|oldest| listed.get_mut(*positions.get(*oldest)?)) else {
+                continue;
+            };
+            let advice = match (&found.rule, self.options.max_age) {
+                (Some(rule), _) => {
+                    format!("if they are backups of the same thing, add `--group {}`", shell_quoted(rule))
+                }
+                (None, None) => "set a limit with --max-age".to_owned(),
+                (None, Some(_)) => continue,
+            };
+            let message = format!(
+                "{} is the oldest of {} similar files that each count as a series, so their ages and sizes were not \
+                 compared; {advice}",
+                escaped_short(series.name.as_bytes()),
+                found.indexes.len()
+            );
+            series.add(Finding::new(&code::AUDIT_UNGROUPED, Location::whole(), message), self.options);
+        }
+    }
+
+    /// Adds a warning for each loss that an acceptance of a mere item hides, if the loss is new or the acceptance also
+    /// applies to another series.
+    fn warn_of_broad_acceptances(&self, listed: &mut [Series]) {
+        let mut series_by_item = BTreeMap::<String, BTreeSet<String>>::new();
+        for series in listed.iter() {
+            for hidden in &series.hidden_losses {
+                series_by_item.entry(hidden.accepted.item.clone()).or_default().insert(series.name.clone());
+            }
+        }
+        for series in listed {
+            for hidden in std::mem::take(&mut series.hidden_losses) {
+                if hidden.is_new || series_by_item.get(&hidden.accepted.item).is_some_and(|names| names.len() > 1) {
+                    series.add(hidden.warning, self.options);
+                }
+            }
+        }
+    }
+}
