@@ -73,11 +73,12 @@ impl MemberChange {
         if old.kind != new.kind || old.size != new.size || old.target != new.target {
             return Self::Changed;
         }
-        if previous.lacks_digest || now.lacks_digest {
+        if previous.lacks_digest || now.lacks_digest || (new.size > 0 && !(old.is_comparable() && new.is_comparable()))
+        {
             return Self::Unknown;
         }
         // An empty file has a digest in an archive, but may have none in a listing.
-        let is_same = new.size == 0 || (new.is_comparable() && old.sha256 == new.sha256);
+        let is_same = new.size == 0 || old.sha256 == new.sha256;
         if is_same { Self::Same } else { Self::Changed }
     }
 }

@@ -38,8 +38,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, human_duration, shell_quoted};
-use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::{Loss, date_in};
 
 use crate::alarms::{is_alarming_in_series, warns_of_loss};
 use crate::details::Details;
@@ -152,6 +152,11 @@ impl Series {
             bytes: self.newest().map_or(0, |newest| newest.bytes),
             ..ArchiveRecord::default()
         }
+    }
+
+    /// Whether the next backup may take the path of the newest one, because that has no date.
+    pub fn may_be_overwritten(&self) -> bool {
+        self.newest().is_some_and(|newest| date_in(&newest.path).is_none())
     }
 
     /// Returns the findings that a quiet audit prints.

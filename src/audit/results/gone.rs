@@ -11,7 +11,7 @@ use veritar_history::document::ArchiveRecord;
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::FoundArchives;
 
-use super::history::{History, Identity, Sighting, has_gaps};
+use super::history::{DAMAGED, History, Identity, Sighting, has_gaps, stem_and_content};
 use super::storage::ResultStorage;
 use super::traces::{Distinct, StoredFile, Trace, distinct_backups};
 use super::{MAX_AGE, PARALLEL_REQUESTS, ResultEntry, Results, entry_name, file_stem};
@@ -81,6 +81,7 @@ impl<'a> Scope<'a> {
 enum Evidence {
     Trace(Trace),
     Redundant(StoredFile),
+    Damaged,
     Irrelevant,
 }
 
@@ -139,6 +140,7 @@ impl Results {
     ) -> Vec<Trace> {
         let current: BTreeSet<String> =
             seen.iter().map(|(archive, identity)| identity.sighting_name(&file_stem(archive))).collect();
+        let stems: BTreeSet<String> = seen.keys().map(file_stem).collect();
         let names =
             history.sighting_names().map(|names| names.into_iter().filter(|name| !current.contains(name)).collect());
         self.read_traces(&history.storage, names, gone, |name, json| {
@@ -147,6 +149,8 @@ impl Results {
                 Ok(Sighting { path, view, archive }) if is_relevant(&path) && view == self.view(&archive) => {
                     Evidence::Trace(Trace::new(path, archive, file))
                 }
+                // An overwritten backup has no other trace.
+                Err(_) if stem_and_content(name).is_some_and(|(stem, _)| stems.contains(stem)) => Evidence::Damaged,
                 // A crash of the machine can leave a file without its content.
                 Err(_) if json.iter().all(|byte| *byte == 0) => Evidence::Redundant(file),
                 _ => Evidence::Irrelevant,
@@ -172,6 +176,7 @@ impl Results {
             match evidence {
                 Ok(Evidence::Trace(trace)) => traces.push(trace),
                 Ok(Evidence::Redundant(file)) => gone.redundant.push(file),
+                Ok(Evidence::Damaged) => gone.unread.push(format!("{}: {DAMAGED}", storage.path_of(name))),
                 Ok(Evidence::Irrelevant) => {}
                 Err(error) => gone.unread.push(format!("{}: {error}", storage.path_of(name))),
             }

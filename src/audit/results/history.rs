@@ -19,6 +19,8 @@ use crate::record::AuditedArchive as _;
 /// The name is hidden, so a search for backups skips it.
 pub(super) const DIRECTORY: &str = ".history";
 
+pub(super) const DAMAGED: &str = "the file is damaged; check that the newest backup is complete, and delete this file";
+
 const SIGHTING_SUFFIX: &str = ".json";
 const CENSUS_SUFFIX: &str = ".census";
 const CONTENT_DIGITS: usize = 32;
@@ -75,6 +77,12 @@ impl Identity {
     }
 }
 
+/// Returns the stem of the path and the digest of the content in the name of a sighting.
+pub(super) fn stem_and_content(name: &str) -> Option<(&str, &str)> {
+    let (rest, content) = name.strip_suffix(SIGHTING_SUFFIX)?.rsplit_once('.')?;
+    Some((rest.rsplit_once('.')?.0, content))
+}
+
 /// Whether a census has members that were not read, so that another run may have taken a better one.
 pub(super) fn has_gaps(census: &Census) -> bool {
     census.items.values().any(|item| item.kind == ItemKind::Unread)
@@ -113,17 +121,18 @@ impl History {
         Ok(names)
     }
 
-    /// Returns the census of some content, or `None` if it is missing or damaged.
+    /// Returns the census of some content, or `None` if none is stored.
     pub(super) fn census(&self, content: &str) -> io::Result<Option<Box<Census>>> {
-        let json = self.storage.read(&format!("{content}{CENSUS_SUFFIX}"))?;
-        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
+        let name = format!("{content}{CENSUS_SUFFIX}");
+        let damaged = |_| io::Error::other(format!("{}: {DAMAGED}", self.storage.path_of(&name)));
+        self.storage.read(&name)?.map(|json| serde_json::from_slice(&json).map_err(damaged)).transpose()
     }
 
     /// Removes the censuses that no sighting refers to.
     pub(super) fn remove_unused_censuses(&self) -> io::Result<()> {
         // A single listing could miss a new sighting, and still have its census.
         let (names, sightings) = (self.storage.names()?, self.sighting_names()?);
-        let used: BTreeSet<&str> = sightings.iter().filter_map(|name| name.rsplit('.').nth(1)).collect();
+        let used: BTreeSet<&str> = sightings.iter().filter_map(|name| Some(stem_and_content(name)?.1)).collect();
         let is_unused =
             |name: &&String| name.strip_suffix(CENSUS_SUFFIX).is_some_and(|content| !used.contains(content));
         names.iter().filter(is_unused).try_for_each(|name| self.storage.remove(name))

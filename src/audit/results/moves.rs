@@ -7,31 +7,45 @@ use std::path::{Path, PathBuf};
 use veritar_io::ArchivePath;
 
 use super::file_stem;
-use super::history::{History, Identity, Sighting};
+use super::history::{History, Identity, Sighting, stem_and_content};
+
+/// Where the archives of a directory come from.
+enum Origin {
+    /// The directory had this path before.
+    Moved(PathBuf),
+    /// The directory is a copy of this one, which still exists. It only shares the past of the files that it has.
+    Copied(PathBuf),
+}
 
 impl History {
-    /// Copies the sightings of the earlier path of each of the `audited` directories, and returns whether there were
-    /// any. The evidence for that path is one of the `current` archives, with the same name, time and content.
+    /// Copies the sightings of the origin of each of the `audited` directories, and returns whether there were any. The
+    /// evidence for an origin is one of the `current` archives, with the same name and content.
     pub(super) fn follow_moves(
         &self,
         audited: &[ArchivePath],
         current: &BTreeMap<ArchivePath, Identity>,
     ) -> io::Result<bool> {
         let names: BTreeSet<String> = self.sighting_names()?.into_iter().collect();
-        let mut moves = Vec::new();
+        let mut origins = Vec::new();
         for directory in audited.iter().filter_map(ArchivePath::file) {
             let directory = std::path::absolute(directory)?;
-            moves.extend(self.earlier_path(&directory, current, &names)?.map(|earlier| (earlier, directory)));
+            origins.extend(self.origin(&directory, current, &names)?.map(|origin| (origin, directory)));
         }
+        let times: BTreeMap<_, _> =
+            current.iter().map(|(archive, now)| (archive.absolute_name(), now.modified)).collect();
 
         let mut has_copied = false;
-        for name in names.iter().filter(|_| !moves.is_empty()) {
+        for name in names.iter().filter(|_| !origins.is_empty()) {
             let Some(sighting) = self.sighting(name)? else { continue };
-            let moved = |(earlier, now): &(PathBuf, PathBuf)| {
+            let new_path = |(origin, now): &(Origin, PathBuf)| {
+                let (Origin::Moved(earlier) | Origin::Copied(earlier)) = origin;
                 let below = Path::new(&sighting.path).strip_prefix(earlier).ok()?;
-                Some(ArchivePath::File(now.components().chain(below.components()).collect()))
+                let archive = ArchivePath::File(now.components().chain(below.components()).collect());
+                let is_its_past =
+                    times.get(&archive.absolute_name()).is_some_and(|now| sighting.archive.modified < *now);
+                (is_its_past || matches!(origin, Origin::Moved(_))).then_some(archive)
             };
-            let Some(archive) = moves.iter().find_map(moved) else { continue };
+            let Some(archive) = origins.iter().find_map(new_path) else { continue };
             let copy_name = Identity::of(&sighting.archive).sighting_name(&file_stem(&archive));
             if !names.contains(&copy_name) {
                 let copy = Sighting { path: archive.absolute_name(), ..sighting };
@@ -41,35 +55,36 @@ impl History {
         Ok(has_copied)
     }
 
-    fn earlier_path(
+    fn origin(
         &self,
         directory: &Path,
         current: &BTreeMap<ArchivePath, Identity>,
         names: &BTreeSet<String>,
-    ) -> io::Result<Option<PathBuf>> {
-        // Without its stem, the name of a sighting has only the time and the content.
-        let by_name_ending: BTreeMap<String, &ArchivePath> =
-            current.iter().map(|(archive, identity)| (identity.sighting_name(""), archive)).collect();
+    ) -> io::Result<Option<Origin>> {
+        let by_content: BTreeMap<&str, _> =
+            current.iter().map(|(archive, now)| (&*now.content, (archive, now))).collect();
+        let own_stems: BTreeSet<String> = current.keys().map(file_stem).collect();
         for name in names {
-            let ending = name.rmatch_indices('.').nth(2).and_then(|(dot, _)| name.get(dot..));
-            let Some(archive) = ending.and_then(|ending| by_name_ending.get(ending)) else { continue };
+            let foreign = stem_and_content(name).filter(|(stem, _)| !own_stems.contains(*stem));
+            let Some((archive, now)) = foreign.and_then(|(_, content)| by_content.get(content)) else { continue };
             let path = PathBuf::from(archive.absolute_name());
             let Ok(below) = path.strip_prefix(directory) else { continue };
-            if name.starts_with(&file_stem(archive)) {
+            let Some(sighting) = self.sighting(name)? else { continue };
+            let file = Path::new(&sighting.path);
+            if !file.is_absolute() || file.starts_with(directory) || !file.ends_with(below) {
                 continue;
             }
-            let Some(earlier_file) = self.sighting(name)?.map(|sighting| PathBuf::from(sighting.path)) else {
-                continue;
-            };
 
-            // Another file that still exists is a copy, whose history is its own.
-            let is_same_file = match earlier_file.canonicalize() {
+            let Some(earlier) = file.ancestors().nth(below.components().count()) else { continue };
+            let has_same_time = sighting.archive.modified == now.modified;
+            let is_same_file = match file.canonicalize() {
                 Ok(real) => path.canonicalize().is_ok_and(|own| own == real),
-                Err(error) => error.kind() == io::ErrorKind::NotFound,
+                Err(error) => error.kind() == io::ErrorKind::NotFound && (has_same_time || !earlier.exists()),
             };
-            let is_elsewhere = earlier_file.is_absolute() && !earlier_file.starts_with(directory);
-            if is_same_file && is_elsewhere && earlier_file.ends_with(below) {
-                return Ok(earlier_file.ancestors().nth(below.components().count()).map(Path::to_owned));
+            if is_same_file {
+                return Ok(Some(Origin::Moved(earlier.to_owned())));
+            } else if has_same_time {
+                return Ok(Some(Origin::Copied(earlier.to_owned())));
             }
         }
         Ok(None)

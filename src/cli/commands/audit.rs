@@ -136,12 +136,18 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         None => audit_run::stored_members(results.as_ref()?, archives.get(name)?, &mut KnownSecrets::default()),
     };
     let mut audit = audit_with(&records, &auditing, &AuditDetails { records: &records, packed: &packed, members });
+    let mut store_error = None;
     if let Some(results) = &results {
         let candidates = forgettable.keys().copied().collect();
         let dispensable = dispensable_records(&records, &candidates, &auditing, &|index| packed.census(index));
         let positions: Vec<usize> = dispensable.iter().filter_map(|index| forgettable.get(index).copied()).collect();
         results.tidy(&gone, &positions, &args.paths, &found);
-        audit_run::warn_if_not_stored(results);
+        store_error = audit_run::warn_if_not_stored(results);
+    }
+    // A backup that is overwritten before it is in the history can hide a loss.
+    let is_store_full = matches!(store_error, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded));
+    if is_store_full && audit.series.counted().iter().any(Series::may_be_overwritten) {
+        gone.unread.push("the history of overwritten backups, because the disk with the results is full".to_owned());
     }
     packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
     audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));

@@ -201,15 +201,17 @@ pub(crate) fn stored_members(
     Some(list)
 }
 
-/// Warns if a result or a list of members could not be stored.
-pub(crate) fn warn_if_not_stored(results: &Results) {
-    if let Some(error) = results.take_error() {
+/// Warns if a result or a list of members could not be stored. Returns the kind of the error for a result.
+pub(crate) fn warn_if_not_stored(results: &Results) -> Option<std::io::ErrorKind> {
+    let error = results.take_error();
+    if let Some(error) = &error {
         output::print_warning(&format!(
             "failed to store a result: {error}; the next run reads the archive again, and the history may lack it"
         ));
     } else if let Some(error) = results.catalog().and_then(|catalog| catalog.take_error()) {
         output::print_warning(&format!("failed to store the members of an archive: {error}; a search has to read it"));
     }
+    error.map(|error| error.kind())
 }
 
 fn is_stopped(signals: Option<&Signals>) -> bool {

@@ -172,3 +172,21 @@ fn the_history_follows_a_directory_but_not_a_copy() {
     shell.ok(&format!("{JOB} pack 2 new/site.tgz"));
     assert_eq!(audit(&shell, 2, "new --results copy").0, 1);
 }
+
+#[test]
+fn a_known_loss_survives_copies_and_damaged_results() {
+    for (mishap, directory, expected) in [
+        ("truncate -s 50 r/.history/*.census", "b", 4),
+        ("truncate -s 50 r/.history/*.json", "b", 4),
+        ("cp -a b copy", "copy", 1),
+        ("cp -r b copy; touch -d $(on 1) copy/*; rm -r b", "copy", 1),
+    ] {
+        let shell = site();
+        for (day, change) in [(0, ":"), (1, "rm site/crm.sql")] {
+            shell.ok(&format!("{JOB} {change}; pack {day} b/site.tgz"));
+            assert_eq!(audit(&shell, day, "b --results r").0, i32::from(day == 1));
+        }
+        shell.ok(&format!("{JOB} {mishap}"));
+        assert_eq!(audit(&shell, 1, &format!("{directory} --results r")).0, expected, "{mishap}");
+    }
+}
