@@ -71,14 +71,21 @@ impl<'a> Host<'a> {
         let own = &self.group;
         let mut labels = other.records().filter_map(|(_, record)| levels::foreign_label(record));
         let is_own_name = |label: &str| own.members.iter().any(|member| levels::is_labelled(member.file.path(), label));
-        if other.members.iter().any(|member| self.has_full_backup_of(member, &|_| None)) && labels.any(is_own_name) {
+        if labels.any(is_own_name) && other.members.iter().any(|member| self.full_backup_of(member).is_some()) {
             return true;
         }
-        if other.members.iter().any(|member| own.members.iter().any(|own| are_together(own, member))) {
+        if other.members.iter().any(|member| self.has_run_with(member)) {
             return false;
         }
 
-        let is_increment = |member: &Member<'_>| self.has_full_backup_of(member, censuses);
+        let census = |member: &Member<'_>| match member.file {
+            File::Verified(index, _) => censuses(index),
+            File::Skipped(_) => None,
+        };
+        let is_increment = |member: &Member<'_>| {
+            let full = self.full_backup_of(member).and_then(census);
+            full.is_some_and(|full| census(member).is_some_and(|changes| is_of_same_tree(&full, &changes)))
+        };
         match other.members.as_slice() {
             [only] if self.has_words_of(other) => {
                 let declares_both = |name: &String| own.matches(name) && other.matches(name);
@@ -86,14 +93,15 @@ impl<'a> Host<'a> {
                     |content: Content<'_>| own.members.iter().filter_map(Content::of).any(|c| content.repeats(c));
                 options.series.incremental.iter().any(declares_both)
                     || is_increment(only)
-                    || (self.is_numbered && Content::of(only).is_none_or(repeats))
+                    || (self.is_numbered && Content::of(only).is_none_or(|own| own.profile.files == 0 || repeats(own)))
             }
             members => {
-                let has_changing_files = members.array_windows().any(|[one, next]| levels::have_other_files(one, next));
                 let is_more_frequent =
                     own.shortest_interval().is_none_or(|own| Some(own / 2) > other.shortest_interval());
                 let newest = members.iter().rfind(|member| Content::of(member).is_some());
-                has_changing_files && is_more_frequent && newest.is_some_and(is_increment)
+                is_more_frequent
+                    && members.array_windows().any(|[one, next]| levels::have_other_files(one, next))
+                    && newest.is_some_and(is_increment)
             }
         }
     }
@@ -102,20 +110,20 @@ impl<'a> Host<'a> {
         words_of(self.group.newest_path()) == words_of(other.newest_path())
     }
 
-    /// Whether `member` has only the changes since an archive of this series. Their censuses can contradict that.
-    fn has_full_backup_of(&self, member: &Member<'_>, censuses: Censuses<'_>) -> bool {
-        let Some(content) = Content::of(member) else { return false };
+    /// Returns the last archive of this series since which `member` has only changes.
+    fn full_backup_of(&self, member: &Member<'_>) -> Option<&Member<'a>> {
+        let own = Content::of(member)?;
         let is_base =
-            |full: Content<'_>| content.has_only_changes_since(full) && content.profile.files * 2 < full.profile.files;
-        let mut earlier = self.group.members.iter().rev().filter(|own| own.end() < member.end());
-        let census = |member: &Member<'_>| match member.file {
-            File::Verified(index, _) => censuses(index),
-            File::Skipped(_) => None,
-        };
-        earlier.any(|full| {
-            Content::of(full).is_some_and(is_base)
-                && census(full).zip(census(member)).is_none_or(|(full, changes)| is_of_same_tree(&full, &changes))
-        })
+            |full: Content<'_>| own.profile.files * 2 < full.profile.files && own.has_only_changes_since(full);
+        self.group.members.iter().rfind(|full| full.end() < member.end() && Content::of(full).is_some_and(is_base))
+    }
+
+    /// Whether this series may have been written in the same run as `member`.
+    fn has_run_with(&self, member: &Member<'_>) -> bool {
+        let next = self.group.members.partition_point(|own| own.end() < member.end());
+        let mut nearest = self.group.members.iter().skip(next.saturating_sub(1)).take(2);
+        nearest
+            .any(|own| own.end().zip(member.end()).is_none_or(|(own, other)| own.duration_since(other).abs() < ONE_RUN))
     }
 
     fn take_in(&mut self, other: Group<'a>) {
@@ -126,10 +134,6 @@ impl<'a> Host<'a> {
         self.group.members.extend(other.members);
         self.group.members.sort_by_key(Member::end);
     }
-}
-
-fn are_together(one: &Member<'_>, other: &Member<'_>) -> bool {
-    one.end().zip(other.end()).is_none_or(|(one, other)| one.duration_since(other).abs() < ONE_RUN)
 }
 
 /// Whether all files of `changes` lie in the directory that `full` backs up.

@@ -1,5 +1,6 @@
 //! Links each incremental backup to the backup that it builds on.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use veritar_core::base_name_str;
@@ -52,25 +53,37 @@ fn sample(record: Option<&ArchiveRecord>) -> Option<&Sample> {
 /// backup does that for all, and one of a lower level for some.
 fn skip_superseded(backups: &mut [Backup], records: &[Option<&ArchiveRecord>], position: usize) {
     let Some(own) = sample(records[position]).filter(|_| backups[position].confirmed_base().is_none()) else { return };
-    let earlier = || (0..position).rev().take_while(|earlier| backups[*earlier].is_incremental).take(MAX_COMPARED);
-    let earlier_files = earlier()
-        .filter(|earlier| !backups[*earlier].is_copy)
-        .filter_map(|earlier| sample(records[earlier]))
-        .flat_map(Sample::files);
+    // Older files prove nothing, because a nightly `chown` puts them into every increment.
+    let changes_in = |link: usize| {
+        let previous = backups[..link].iter().rfind(|backup| !backup.is_copy)?.start()?;
+        Some(sample(records[link]).filter(|_| backups[link].is_incremental)?.newer_than(previous.as_second()))
+    };
+    let repeats = |changes: &Sample| {
+        let overlap = changes.overlap_with(own);
+        overlap.unchanged > 0 && overlap.unchanged >= overlap.missing
+    };
     // The archive has all changes since the oldest one that it repeats.
-    let since = earlier_files.filter(|file| own.version_of(*file) == Some(*file)).map(SampledFile::modified).min();
-    let reaches = |backup: &Backup| since.zip(backup.time).is_some_and(|(since, time)| since <= time.end.as_second());
+    let since = LazyCell::new(|| {
+        let earlier = (0..position).rev().take_while(|link| backups[*link].is_incremental).take(MAX_COMPARED);
+        let oldest = |changes: Sample| {
+            changes.files().filter(|file| own.version_of(*file) == Some(*file)).map(SampledFile::modified).min()
+        };
+        earlier.filter(|link| !backups[*link].is_copy).filter_map(changes_in).filter(repeats).filter_map(oldest).min()
+    });
 
+    let is_repeated = |link: usize| match sample(records[link]) {
+        Some(files) if files.is_complete() && files.files().all(|file| own.version_of(file).is_some()) => true,
+        Some(files) => {
+            let overlap = changes_in(link).unwrap_or_default().overlap_with(own);
+            let has_all =
+                |since: i64| files.files().all(|file| own.version_of(file).is_some() || since <= file.modified());
+            overlap.unchanged >= overlap.missing && since.is_some_and(has_all)
+        }
+        None => backups[link].predecessor.and_then(changes_in).is_some_and(|before| repeats(&before)),
+    };
     let is_superseded = |link: &usize| {
         let backup = &backups[*link];
-        let is_repeated = match sample(records[*link]) {
-            Some(files) => {
-                let is_covered = |file| own.version_of(file).is_some() || since.is_some_and(|at| at <= file.modified());
-                (files.is_complete() || since.is_some()) && files.files().all(is_covered)
-            }
-            None => backup.predecessor.is_some_and(|before| reaches(&backups[before])),
-        };
-        backup.is_incremental && (backup.is_deleted || backup.condition != Condition::Intact) && is_repeated
+        backup.is_incremental && (backup.is_deleted || backup.condition != Condition::Intact) && is_repeated(*link)
     };
     let mut predecessor = backups[position].predecessor;
     while let Some(link) = predecessor.filter(is_superseded) {

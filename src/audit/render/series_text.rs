@@ -20,6 +20,9 @@ use crate::restore::DatabaseNames;
 /// On a terminal, the report lists at most this many series that do not count, unless it is verbose.
 const MAX_UNCOUNTED: usize = 5;
 
+/// A quiet audit is read as a mail, so it omits restore steps that are longer than this.
+const MAX_QUIET_STEP_LINES: usize = 14;
+
 /// Writes everything about the series of an audit.
 pub(crate) fn write_series(
     out: &mut dyn TextWriter,
@@ -42,11 +45,19 @@ pub(crate) fn write_series(
         writeln!(out)?;
     }
     shown.retain(|series| options.has_steps_for(series.verdict));
-    if options.is_quiet && shown.len() > 1 {
-        return out.prose("", "Run the audit without --quiet to get the restore steps.");
+    let write_all_steps = |out: &mut dyn TextWriter| {
+        let mut names = DatabaseNames::default();
+        shown.iter().try_for_each(|series| write_steps(out, series, audit, records, &mut names))
+    };
+    let mut trial = Vec::<u8>::new();
+    if options.is_quiet {
+        write_all_steps(&mut trial)?;
     }
-    let mut names = DatabaseNames::default();
-    shown.iter().try_for_each(|series| write_steps(out, series, audit, records, &mut names))?;
+    if String::from_utf8_lossy(&trial).lines().count() > MAX_QUIET_STEP_LINES {
+        out.prose("", "Run the audit without --quiet to get the restore steps.")?;
+    } else {
+        write_all_steps(out)?;
+    }
     if options.is_quiet && audit.series.guessed_clusters.is_empty() {
         return Ok(());
     }

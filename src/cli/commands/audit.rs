@@ -133,7 +133,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let archives: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
     let members = &|name: &str| match &run {
         Some(run) => run.members(archives.get(name)?),
-        None => audit_run::stored_members(results.as_ref()?, archives.get(name)?, &mut KnownSecrets::default()),
+        None => {
+            results.as_ref()?.catalog()?.entry(archives.get(name)?)?.members_if_readable(&mut KnownSecrets::default())
+        }
     };
     let mut audit = audit_with(&records, &auditing, &AuditDetails { records: &records, packed: &packed, members });
     let mut store_error = None;

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use veritar_audit::{AuditedArchive as _, CatalogEntry, OverviewSettings, Partition, Results, Start};
-use veritar_core::SecretProvider;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, Summary, archive_record};
@@ -92,7 +91,7 @@ impl AuditRun {
     /// Returns the members of an archive, if this run or an earlier one has recorded them.
     pub(crate) fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
         match &self.results {
-            Some(results) => stored_members(results, archive, &mut &self.batch.secrets),
+            Some(results) => results.catalog()?.entry(archive)?.members_if_readable(&mut &self.batch.secrets),
             None => self.held_lists.members(archive),
         }
     }
@@ -189,16 +188,6 @@ impl AuditRun {
         }
         AuditAttempt::Verified(record)
     }
-}
-
-/// Returns the members of an archive, if the catalog has them and `secrets` open them.
-pub(crate) fn stored_members(
-    results: &Results,
-    archive: &ArchivePath,
-    secrets: &mut dyn SecretProvider,
-) -> Option<StoredList> {
-    let (list, _) = results.catalog()?.entry(archive)?.members(secrets).ok()??;
-    Some(list)
 }
 
 /// Warns if a result or a list of members could not be stored. Returns the kind of the error for a result.

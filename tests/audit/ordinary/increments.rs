@@ -41,6 +41,7 @@ fn assert_restores(shell: &Shell, day: usize, options: &str) {
 fn a_chain_restores_its_source_and_needs_every_link() {
     for (full, increment, option) in [
         ("pack 0 www-$(on 0).tgz site", "listed $n www-$(on $n)-inc.tgz $m", ""),
+        ("pack 0 www-$(on 0).tgz site", "pack $n www-$(on $n)-inc.tgz site/disk/{a/new$n,b/$n,c/?}", ""),
         ("pack 0 $(on 0)-F.tgz -V $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m -V $(ls b | tail -1)", ""),
         ("pack 0 $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m --posix -V $(ls b | tail -1)", ""),
         ("pack 0 www-$(on 0).tgz site", "newer $n www-$(on $n).tgz $m", "--incremental 'www-*'"),

@@ -166,7 +166,20 @@ impl CatalogEntry {
     /// # Errors
     /// A secret could not be fetched.
     pub fn members(&self, secrets: &mut dyn SecretProvider) -> Result<Option<(StoredList, Timestamp)>, Error> {
-        let opened = self.open(LIST_SUFFIX, &self.0.catalog.list_settings, secrets)?;
+        self.list(secrets, &self.0.catalog.error)
+    }
+
+    /// Like [`Self::members`], for a caller that can do without them, and reports no errors.
+    pub fn members_if_readable(&self, secrets: &mut dyn SecretProvider) -> Option<StoredList> {
+        self.list(secrets, &FirstError::default()).ok()?.map(|(list, _)| list)
+    }
+
+    fn list(
+        &self,
+        secrets: &mut dyn SecretProvider,
+        errors: &FirstError,
+    ) -> Result<Option<(StoredList, Timestamp)>, Error> {
+        let opened = self.open(LIST_SUFFIX, &self.0.catalog.list_settings, secrets, errors)?;
         Ok(opened
             .map(|(header, body)| (StoredList::new(self.0.archive.name(), header.listed_file(), body), header.time)))
     }
@@ -181,7 +194,7 @@ impl CatalogEntry {
         settings: &OverviewSettings,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Option<(ShownArchive, Timestamp)>, Error> {
-        let opened = self.open(OVERVIEW_SUFFIX, &settings.0, secrets)?;
+        let opened = self.open(OVERVIEW_SUFFIX, &settings.0, secrets, &self.0.catalog.error)?;
         let recent = opened.filter(|(header, _)| Timestamp::now().duration_since(header.time).abs() <= MAX_AGE);
         Ok(recent.and_then(|(header, body)| {
             let mut json = Vec::new();
@@ -227,14 +240,20 @@ impl CatalogEntry {
     }
 
     /// Returns the header and the decrypted body of a file, if it is intact and applies to the archive as it is now.
-    fn open(&self, suffix: &str, settings: &str, secrets: &mut dyn SecretProvider) -> Result<Option<OpenFile>, Error> {
+    fn open(
+        &self,
+        suffix: &str,
+        settings: &str,
+        secrets: &mut dyn SecretProvider,
+        errors: &FirstError,
+    ) -> Result<Option<OpenFile>, Error> {
         let EntryState { catalog, archive, version, .. } = &*self.0;
         let applies = |header: &Header| {
             let is_same_archive = header.path == archive.absolute_name() && header.version == *version;
             is_same_archive && header.format == LIST_FORMAT && header.settings == settings
         };
         let read = file::read(&catalog.storage, &self.name(suffix), applies);
-        let Some((header, body)) = catalog.error.check(read).flatten() else { return Ok(None) };
+        let Some((header, body)) = errors.check(read).flatten() else { return Ok(None) };
         let Some(lock) = &header.lock else { return Ok(Some((header, body))) };
 
         let key = catalog.keys.unlock(&catalog.storage, lock, &archive.name(), secrets).map_err(Error::Secret)?;

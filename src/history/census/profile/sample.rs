@@ -73,6 +73,12 @@ impl Sample {
         self.0.iter().copied()
     }
 
+    /// Returns the files that were modified after `time`, in seconds since 1970.
+    #[must_use]
+    pub fn newer_than(&self, time: i64) -> Self {
+        Self(self.files().filter(|file| file.modified() > time).collect())
+    }
+
     /// Whether the sample has all files of its archive.
     pub fn is_complete(&self) -> bool {
         self.0.len() < MAX_FILES
