@@ -63,6 +63,7 @@
 
 mod catalog;
 mod check;
+mod common_names;
 mod conclusion;
 mod condition;
 mod content_findings;
