@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
-use veritar_audit::{history_error, in_series, is_named_like_cluster_backup, read_rehearsals, without_rejected};
+use veritar_audit::{
+    history_error, in_series, include_failed_backups, is_named_like_cluster_backup, read_rehearsals, without_rejected,
+};
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_history::document::Overall;
 use veritar_history::{Grouping, TimeSource};
@@ -206,7 +208,8 @@ fn newest_archives(
             archives.push(path.clone());
             continue;
         }
-        let found = FoundArchives::default().at(std::slice::from_ref(path));
+        let mut found = FoundArchives::default().at(std::slice::from_ref(path));
+        include_failed_backups(&mut found, grouping);
         if let Some((path, error)) = found.errors.first() {
             return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
-use veritar_audit::{Freshness, include_replaced_archives};
+use veritar_audit::{Freshness, include_failed_backups};
 use veritar_core::{base_name_str, shell_quoted};
 use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
@@ -195,7 +195,8 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let mut found = search::prepare(&args.search, &args.archives, &options.rules)?
         .failing_on_warnings(options.fail_on_warning)
         .with_unreadable(&args.archives);
-    include_replaced_archives(&mut found);
+    let grouping = args.search.groups.grouping();
+    include_failed_backups(&mut found, &grouping);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     if args.digest.is_some() && !is_single {
         return Err(CliError::Usage("--digest applies to a single archive; use --checksums for several".to_owned()));
@@ -213,7 +214,6 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
 
     search::report_excluded(&found, &args.reading.effort);
     search::report_other_files(&found, &args.reading.effort, args.verbose);
-    let grouping = args.search.groups.grouping();
     let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths, &grouping));
     let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
