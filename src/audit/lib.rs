@@ -83,7 +83,7 @@ pub use details::{Details, ReceiveFile};
 pub use error::AuditError;
 pub use freshness::Freshness;
 pub use options::{AuditOptions, SeriesOptions, SkippedFile};
-pub use ordinary::{COMPARED_BACKUPS, Series, SeriesAudit, dispensable_records, include_replaced_archives};
+pub use ordinary::{COMPARED_BACKUPS, Series, SeriesAudit, dispensable_records, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::{PartKind, is_named_like_cluster_backup};
 pub use readiness::Readiness;

@@ -59,6 +59,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "alarms",
             "details",
             "record",
+            "receipts",
             "losses",
             "registry_origin",
             "restore",

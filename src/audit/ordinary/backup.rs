@@ -9,7 +9,7 @@ use veritar_history::{BackupTime, SeriesPosition, TimeSource, date_in, suggests_
 use super::copies::FileIdentity;
 use super::grouping::{File, Group, Member};
 use super::levels::{self, Extent};
-use super::{links, renamed};
+use super::links;
 use crate::options::AuditOptions;
 use crate::record::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 
@@ -263,7 +263,7 @@ fn are_copies(one: &Member<'_>, other: &Member<'_>) -> bool {
 /// Returns the backups of a series, oldest first.
 pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
     // A job that is still running has not failed. It only counts if the series has no finished backup.
-    let is_finished = |member: &&Member<'_>| !renamed::is_being_written(member.file, options.restore_time);
+    let is_finished = |member: &&Member<'_>| !member.file.is_being_written(options.restore_time);
     let members = || group.members.iter().filter(|member| !member.had_name_in(&options.series.ignored));
     let has_finished = members().any(|member| is_finished(&member));
     let counted: Vec<&Member<'_>> = members().filter(|member| is_finished(member) || !has_finished).collect();

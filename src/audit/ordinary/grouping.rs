@@ -1,6 +1,6 @@
 //! Sorts the files of an audit into series, and gives each series a name.
 //!
-//! The series are those of [`veritar_history::Grouping`]. An audit also passes it the files that were [renamed] or are
+//! The series are those of [`veritar_history::Grouping`]. An audit also passes it the files that were renamed or are
 //! not backups, because they can show that a job has failed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,16 +9,20 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_core::base_name_str;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{
-    BackupFile, DatedBackup, had_series_name, intended_path, name_before_rejection, short_name, split_suffix, words_of,
+    BackupFile, DatedBackup, final_path, had_series_name, intended_path, name_before_rejection, short_name,
 };
 
-use super::{SkippedFile, joins, renamed, unread};
+use super::failed_files::{NameKind, StoredArchive, replaced_archives};
+use super::{SkippedFile, joins, unread};
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
 
 /// The maximum length of [`Group::label`]. PostgreSQL allows 63 bytes for the name of a database that is derived from
 /// it.
 const MAX_LABEL_CHARS: usize = 40;
+
+/// A file that has changed within this time may still be open for writing.
+const WRITING_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// A file that may belong to a series.
 #[derive(Clone, Copy)]
@@ -45,6 +49,12 @@ impl<'a> File<'a> {
             Self::Verified(_, record) => record.modified,
             Self::Skipped(file) => file.modified,
         }
+    }
+
+    /// Whether this is the temporary file of a job that may still be running.
+    pub(super) fn is_being_written(self, now: Timestamp) -> bool {
+        let may_be_open = self.modified().is_some_and(|modified| now.duration_since(modified).abs() < WRITING_TIME);
+        may_be_open && final_path(self.path()).is_some()
     }
 
     pub(super) fn is_rejected(self) -> bool {
@@ -161,25 +171,17 @@ pub(super) fn group<'a>(
     censuses: Censuses<'_>,
 ) -> Vec<Group<'a>> {
     let skipped = &options.series.skipped;
-    let mut existing: Vec<_> =
-        records.iter().filter(|record| !record.is_deleted).map(renamed::StoredArchive::from).collect();
-    existing.extend(options.series.excluded.iter().map(renamed::StoredArchive::from));
-    let replaced = renamed::replaced_archives(&existing, skipped);
+    let mut existing: Vec<_> = records.iter().filter(|record| !record.is_deleted).map(StoredArchive::from).collect();
+    existing.extend(options.series.excluded.iter().map(StoredArchive::from));
+    let replaced = replaced_archives(&existing, skipped);
     let is_backup =
         |file: &File<'_>| file.record().is_some() || file.is_rejected() || replaced.contains_key(file.path());
     let verified = records.iter().enumerate().map(|(index, record)| File::Verified(index, record));
     let (mut files, mut others): (Vec<File<'a>>, Vec<File<'a>>) =
         verified.chain(skipped.iter().map(File::Skipped)).partition(is_backup);
 
-    // An empty `2026-12-02/db.sql` belongs to `2026-12-01/db.sql`, but `shop.tar.lst` does not belong to `shop.tar`.
     if !others.is_empty() {
-        let kind = |file: &File<'_>| {
-            let path = file.describe().path;
-            let rule = options.grouping.rules.iter().find(|rule| rule.matches(path));
-            let suffix = split_suffix(base_name_str(intended_path(path))).1;
-            let last_suffix = suffix.rsplit('.').find(|suffix| suffix.starts_with(char::is_alphabetic));
-            (rule.map_or_else(|| words_of(path), |rule| rule.name().to_owned()), last_suffix.map(str::to_owned))
-        };
+        let kind = |file: &File<'_>| NameKind::of(file.describe().path, &options.grouping);
         let kinds: BTreeSet<_> = files.iter().map(kind).collect();
         files.extend(others.extract_if(.., |file| kinds.contains(&kind(file))));
     }

@@ -16,6 +16,7 @@ mod cluster_signs;
 mod contents;
 mod copies;
 mod dispensable;
+mod failed_files;
 mod frozen;
 mod grouping;
 mod jobs;
@@ -24,14 +25,13 @@ mod levels;
 mod links;
 mod lost_files;
 mod mounts;
-mod renamed;
 mod runs;
 mod trends;
 mod unread;
 
 pub use dispensable::dispensable_records;
+pub use failed_files::include_failed_backups;
 pub use lost_files::COMPARED_BACKUPS;
-pub use renamed::include_replaced_archives;
 
 use std::collections::{BTreeMap, BTreeSet};
 

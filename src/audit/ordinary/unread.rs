@@ -5,8 +5,8 @@
 use veritar_core::base_name_str;
 use veritar_history::Schedule;
 
+use super::failed_files::is_describing_suffix;
 use super::grouping::{File, Group};
-use super::renamed::is_describing_suffix;
 use crate::options::AuditOptions;
 
 /// A series of files that are all smaller than this more likely consists of notes or markers.

@@ -21,7 +21,7 @@ use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::trends::{self, Decline, PERCENT};
-use super::{Series, contents, frozen, lost_files, mounts, renamed};
+use super::{Series, contents, frozen, lost_files, mounts};
 use crate::details::Details;
 use crate::losses;
 use crate::options::AuditOptions;
@@ -101,10 +101,7 @@ pub(super) fn check_series(
         max_age: checks.max_age(),
         findings: checks.findings,
         muted: BTreeSet::new(),
-        is_being_written: group
-            .members
-            .iter()
-            .any(|member| renamed::is_being_written(member.file, options.restore_time)),
+        is_being_written: group.members.iter().any(|member| member.file.is_being_written(options.restore_time)),
         contents: contents::over_time(&compared, &losses, censuses),
         losses,
         hidden_losses: losses::hidden(&indexes, records, censuses, &choices, group.series_name()),
