@@ -16,17 +16,25 @@ pub(crate) struct EarlierWarnings {
     /// The warnings in its receipt, and the codes of its findings.
     warnings: BTreeSet<String>,
     losses: LossEvidence,
+    /// The name of its archive.
+    archive: String,
+    has_baseline: bool,
 }
 
 impl EarlierWarnings {
     pub(crate) fn of(receipt: &Receipt) -> Self {
         let codes = findings(receipt).map(|finding| finding.code.to_string());
-        Self { warnings: codes.chain(receipt.warnings.iter().cloned()).collect(), losses: receipt.loss_evidence() }
+        Self {
+            warnings: codes.chain(receipt.warnings.iter().cloned()).collect(),
+            losses: receipt.loss_evidence(),
+            archive: receipt.archive.clone(),
+            has_baseline: receipt.baseline.is_some(),
+        }
     }
 
-    /// Returns the warnings in `receipt` that the earlier backup did not have. These are the run's own warnings, the
-    /// first new finding with each code, and the first database that has become empty or has vanished. A finding is new
-    /// if its code is new, or if it reports a further loss.
+    /// Returns the warnings in `receipt` that the earlier backup did not have. These are the run's own warnings, which
+    /// include its lost items, and the first new finding with each code. A finding is new if its code is new, or if it
+    /// reports a further loss.
     pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
         let own_warnings = receipt.warnings.iter().filter(|warning| !self.warnings.contains(*warning));
         let mut new: Vec<String> = own_warnings.cloned().collect();
@@ -40,15 +48,19 @@ impl EarlierWarnings {
             }
         }
 
-        if let Some(member) = losses.emptied_database(&self.losses) {
-            new.push(format!("{member} is empty, although it had data in the previous backup"));
-        } else if !receipt.is_incremental()
-            && receipt.has_passed()
-            && let Some(member) = losses.vanished_database(&self.losses)
-        {
-            new.push(format!("{member} had data in the previous backup, but is now missing or has another format"));
+        if receipt.has_passed() && !receipt.is_incremental() && !self.is_in_baseline_of(receipt) {
+            new.extend(losses.lost_database(&self.losses));
         }
         new
+    }
+
+    /// Whether the contents of the earlier backup were compared with those of `receipt`. They were not if an earlier
+    /// release wrote it, and it cannot be read again.
+    fn is_in_baseline_of(&self, receipt: &Receipt) -> bool {
+        receipt
+            .baseline
+            .as_ref()
+            .is_some_and(|baseline| self.has_baseline || baseline.read_archives.contains(&self.archive))
     }
 }
 

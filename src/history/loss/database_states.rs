@@ -69,11 +69,6 @@ impl DatabaseStates {
         self.vanished_member(earlier).map(|member| format!("{member} is missing, or is no longer a dump or database"))
     }
 
-    /// Returns the escaped path of a member that is empty, although a member of that name had data in `earlier`.
-    pub(super) fn emptied_member<'a>(&'a self, earlier: &'a Self) -> Option<&'a str> {
-        self.new_empty_members(earlier).find(|(path, _)| earlier.count_with_data(path) > 0).map(|(_, member)| member)
-    }
-
     /// Returns the undated and the escaped paths of the members that are empty, but were not in `earlier`.
     fn new_empty_members<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = (&'a UndatedPath, &'a str)> {
         let is_new = |(path, members): &(&UndatedPath, &Members)| members.count > earlier.empty.count(path);
@@ -82,7 +77,7 @@ impl DatabaseStates {
 
     /// Returns the escaped path of a member of `earlier` that this backup lacks. Only the numbers of names are
     /// compared, so that a renamed dump, or one with a random name, is not reported.
-    pub(super) fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
+    fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
         let has_fewer_dumps = self.dumps.0.len() < earlier.dumps.0.len() && !self.may_have_more_with_data;
         // Without the base, a further name may be that of an unchanged dump, and so does not suggest a rename.
         if (has_fewer_dumps || earlier.lacks_base)

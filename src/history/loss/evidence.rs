@@ -32,7 +32,7 @@ impl LossEvidence {
                 member => format!("{} for {member}", place.code),
             });
         }
-        if let Some(loss) = self.databases.loss_since(&earlier.databases) {
+        if let Some(loss) = self.lost_database(earlier) {
             return Some(loss);
         }
         let too_many = "too many members are empty or damaged to compare them; if that is harmless, exclude them with \
@@ -46,16 +46,10 @@ impl LossEvidence {
         self.has_more_at(&Place::new(&finding.code, &finding.member_path()), earlier)
     }
 
-    /// Returns the escaped path of a dump or database that is empty in this backup, but had data in `earlier`.
+    /// Describes a dump or database that had data in `earlier`, and that this backup may lack.
     #[must_use]
-    pub fn emptied_database<'a>(&'a self, earlier: &'a Self) -> Option<&'a str> {
-        self.databases.emptied_member(&earlier.databases)
-    }
-
-    /// Returns the escaped path of a dump or database that had data in `earlier`, and that this backup lacks.
-    #[must_use]
-    pub fn vanished_database<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
-        self.databases.vanished_member(&earlier.databases)
+    pub fn lost_database(&self, earlier: &Self) -> Option<String> {
+        self.databases.loss_since(&earlier.databases)
     }
 
     /// Marks the evidence as that of incremental backups whose full backup is unknown.
