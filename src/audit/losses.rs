@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use veritar_core::code::Severity;
-use veritar_core::{Finding, to_u64};
+use veritar_core::{Finding, escaped, to_u64};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{AcceptedLoss, Baseline, Census, ItemChoices, Loss, Sighting};
 
@@ -30,7 +30,35 @@ pub(crate) fn find(
     censuses: Censuses<'_>,
     choices: &ItemChoices,
 ) -> Vec<Loss> {
-    compare(backups, records, censuses, choices).0
+    let (mut losses, _) = compare(backups, records, censuses, choices);
+    add_earlier_copies(&mut losses, backups, records, censuses);
+    losses
+}
+
+/// Finds another archive for each loss whose last backup is no longer among the intact `backups`. Receipts and stored
+/// results remember such a backup as it was when it was written.
+fn add_earlier_copies(
+    losses: &mut [Loss],
+    backups: &[(usize, Option<Timestamp>)],
+    records: &[ArchiveRecord],
+    censuses: Censuses<'_>,
+) {
+    let with_records = backups.iter().filter_map(|(index, time)| Some((*index, records.get(*index)?, *time)));
+    let existing: Vec<_> = with_records.filter(|(_, record, _)| !record.is_deleted).collect();
+    let lacks_archive = |loss: &&mut Loss| existing.iter().all(|(_, record, _)| record.source != loss.last.archive);
+    let mut open: Vec<&mut Loss> = losses.iter_mut().filter(lacks_archive).collect();
+
+    // The newest backup has the loss, and any other one after the last copy may have a small rest of the item.
+    for (index, record, time) in existing.iter().rev().skip(1) {
+        let is_before = |loss: &Loss| time.unwrap_or_default().as_second() <= loss.last.time.as_second();
+        if open.iter().any(|loss| is_before(loss))
+            && let Some(census) = censuses(*index)
+        {
+            for loss in open.extract_if(.., |loss| is_before(loss) && loss.is_in(&census)) {
+                loss.earlier_copy = Some(record.source.clone());
+            }
+        }
+    }
 }
 
 /// Returns the losses that [`find`] leaves out because of an acceptance that names only an item.
@@ -63,8 +91,14 @@ fn compare(
     let mut recorded = with_records().next_back().and_then(|(_, newest, _)| newest.receipt.as_ref()?.baseline.clone());
 
     let mut own = Baseline::default();
+    let mut has_had_secrets = false;
     for (position, (index, record, time)) in with_records().filter(|_| backups.len() > 1).enumerate() {
-        let Some(census) = censuses(index) else { continue };
+        let Some(mut census) = censuses(index) else { continue };
+        // Stored results may come from an audit that was given the secrets that this one lacks.
+        has_had_secrets |= census.is_confidential;
+        if has_had_secrets {
+            census.skip_members_without_secret();
+        }
         own.add(
             &census,
             Sighting { archive: record.source.clone(), sequence: to_u64(position), time: time.unwrap_or_default() },
@@ -105,9 +139,8 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
         } else {
             Severity::Warning
         });
-        if last_archive(loss, records).is_none() {
-            let advice = "That archive is no longer here, so look for a copy. If the change is intended, add";
-            finding.fix = Some(format!("{advice} `{}`.", loss.option(series)));
+        if let Some(advice) = advice_without_last_copy(loss, records) {
+            finding.fix = Some(format!("{advice} If the change is intended, add `{}`.", loss.option(series)));
         }
         findings.push(finding);
     }
@@ -117,7 +150,19 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
     findings
 }
 
-/// Returns the last archive with the item, if it still exists.
+/// Says where to look for an item if its last backup cannot be used.
+fn advice_without_last_copy(loss: &Loss, records: &[ArchiveRecord]) -> Option<String> {
+    if let Some(earlier) = &loss.earlier_copy {
+        let earlier = escaped(earlier.as_bytes());
+        return Some(format!("That archive is damaged or no longer here. Keep {earlier}, which has an earlier copy."));
+    }
+    last_archive(loss, records)
+        .is_none()
+        .then(|| "That archive is damaged or no longer here, so look for a copy.".to_owned())
+}
+
+/// Returns the last intact archive with the item, if one still exists.
 pub(crate) fn last_archive<'r>(loss: &Loss, records: &'r [ArchiveRecord]) -> Option<&'r ArchiveRecord> {
-    records.iter().find(|record| record.source == loss.last.archive && !record.is_deleted)
+    let source = loss.earlier_copy.as_ref().unwrap_or(&loss.last.archive);
+    records.iter().find(|record| record.source == *source && !record.is_deleted)
 }

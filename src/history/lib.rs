@@ -43,7 +43,8 @@ pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
 pub use census::{
     Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, HashedPath, Item, ItemKind, Overlap, Profile,
-    ProfileDirectory, ProfileTaker, Sample, SampledFile, is_volatile_path, stable_path,
+    ProfileDirectory, ProfileTaker, Sample, SampledFile, Unreadable, is_volatile_database_path, is_volatile_path,
+    stable_path,
 };
 pub use facts::{
     ChainLink, Facts, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging,

@@ -106,7 +106,9 @@ pub use sql_dump::{
     Account, Adjustment, ClientOutline, ClientOutlineReader, ClientTable, CreatedDatabase, CreatedTablespace,
     DumpOutline, DumpedDatabase, DumpedTable, OutlineReader, SqlStatement, TableName, has_dump_end_marker,
 };
-pub use sqlite::{DatabaseLog, LogKind, LogReader, SqliteDatabases, TaggedMember};
+pub use sqlite::{
+    DatabaseLog, LogKind, LogReader, ROWS_IN_MISSING_LOG, SqliteDatabases, TaggedMember, may_have_rows_in_log,
+};
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use pki::{PairCheck, PublicHalf, check_issuer, check_key};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use veritar_core::{
     Entry, EntryKind, MAX_PATH_BYTES, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
 };
-use veritar_history::{Census, CensusTaker, DatabaseSize, Facts};
+use veritar_history::{Census, CensusTaker, DatabaseSize, Facts, Unreadable};
 use veritar_probe::{ProbeResult, has_rows};
 
 /// The dumps of `pg_dump --format directory` in one archive are measured up to this many tables.
@@ -94,6 +94,10 @@ impl MemberCensus {
 
     pub(crate) fn add_unread(&mut self, path: &[u8]) {
         self.taker.add_unread(path);
+    }
+
+    pub(crate) fn add_unreadable(&mut self, path: &[u8], reason: Unreadable) {
+        self.taker.add_unreadable(path, self.current.modified, reason);
     }
 
     /// Adds the tables or keys that a probe has found in the current member.

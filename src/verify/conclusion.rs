@@ -218,9 +218,20 @@ impl ReadArchive {
             }
             findings.push(finding);
         }
+        if is_intact && rules.rule_sets.iter().all(|set| !is_built_in_product(&set.id)) {
+            self.add_missing_logs(verified, &mut findings);
+        }
         findings.extend(about_archive.into_iter().flatten());
         findings.append(&mut self.sidecar_findings);
         findings
+    }
+
+    /// Warns about SQLite databases without rows and without logs, unless a rule has already done so.
+    fn add_missing_logs(&self, verified: &Verified, findings: &mut Vec<Finding>) {
+        // An incremental archive leaves out the logs and the other databases that have not changed.
+        if findings.iter().all(|finding| ![&code::DUMP_NO_ROWS, &code::TAR_INCREMENTAL].contains(&finding.code)) {
+            findings.extend(verified.purposes.missing_logs.findings(self.read_outcome.depth));
+        }
     }
 
     /// Warns that the user gave a secret, but nothing was encrypted.

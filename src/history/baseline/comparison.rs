@@ -322,6 +322,7 @@ impl Baseline {
                 // A path that was left out for a while is expected again once it is named again.
                 absence.is_loss |= is_named && !absence.is_named && tracked.item.naming == Naming::Path;
                 absence.is_named = is_named;
+                absence.is_unreadable = census.is_unreadable(name) || (absence.is_unreadable && !is_absent);
                 tracked.item.is_minor |= moved == Some(Move::Possible);
             } else if census.is_incremental {
                 // The item is unchanged.
@@ -411,6 +412,8 @@ impl Baseline {
             count: tracked.item.count,
             bytes: tracked.item.bytes,
             has_rest: tracked.absence.as_ref().is_some_and(|absence| absence.has_rest),
+            is_unreadable: tracked.absence.as_ref().is_some_and(|absence| absence.is_unreadable),
+            earlier_copy: None,
             backups: tracked.streak,
             last: tracked.last.clone().unwrap_or_default(),
             since: tracked.absence.as_ref().map(|absence| absence.since),

@@ -9,7 +9,7 @@ use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, counted, escaped, human_bytes, shell_quoted};
 
 use super::acceptance::{AcceptedLoss, ItemChoices};
-use crate::census::{HashedPath, ItemKind};
+use crate::census::{Census, HashedPath, ItemKind};
 
 /// One backup of a series.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -46,10 +46,16 @@ pub struct Loss {
     /// Whether a small or empty rest of the item is left.
     #[serde(rename = "rest")]
     pub has_rest: bool,
+    /// Whether a member that veritar cannot read has taken its place.
+    #[serde(rename = "unreadable", skip_serializing_if = "std::ops::Not::not")]
+    pub is_unreadable: bool,
     /// The number of backups in a row that had it.
     pub backups: u64,
     /// The last backup that had it.
     pub last: Sighting,
+    /// The newest intact archive with the item, if an audit has found that the last one is damaged or gone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub earlier_copy: Option<String>,
     /// The time of the first backup without it (RFC 3339). Receipts of earlier releases have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -70,6 +76,11 @@ impl Loss {
     pub fn began(&self) -> Timestamp {
         let just_after = || self.last.time.checked_add(SignedDuration::from_secs(1)).unwrap_or(self.last.time);
         self.since.unwrap_or_else(just_after)
+    }
+
+    /// Whether the backup with this `census` has the item, with data.
+    pub fn is_in(&self, census: &Census) -> bool {
+        census.items.get(&self.name).is_some_and(|item| item.kind == self.kind && item.amount() > 0)
     }
 
     /// Whether retention keeps the last copy, however many other items are lost.
@@ -108,6 +119,7 @@ impl Loss {
     /// Returns what has happened to the item, and the preposition that goes with it.
     fn state(&self) -> (&'static str, &'static str) {
         match (self.kind, self.has_rest) {
+            _ if self.is_unreadable => ("has an unknown format or key", "in"),
             (ItemKind::Database, true) => ("is empty", "in"),
             (_, true) => ("is almost empty", "in"),
             (ItemKind::Directory | ItemKind::Table | ItemKind::File, false) => ("is missing or empty", "in"),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::tracked::Tracked;
-use crate::census::{Census, Item, ItemKind, Naming, ancestors};
+use crate::census::{Census, Item, ItemKind, Naming, ancestors, joined};
 
 /// Two amounts are alike if they differ by at most this fraction.
 const TOLERANCE_DIVISOR: u64 = 5;
@@ -36,6 +36,9 @@ fn base_name(name: &str) -> Option<&str> {
 
 impl Moves<'_> {
     pub(super) fn find(&mut self, name: &str, gone: &Tracked) -> Option<Move> {
+        if self.is_repacked(name, gone) {
+            return Some(Move::Certain);
+        }
         match gone.item.kind {
             ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
             ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
@@ -46,6 +49,32 @@ impl Moves<'_> {
 
     fn previous(&self, name: &str) -> Option<&Item> {
         self.before.get(name).filter(|tracked| tracked.absence.is_none()).map(|tracked| &tracked.item)
+    }
+
+    /// Whether a database or one of its tables has another name only because its zip file has gained or lost other
+    /// members. A zip file with nothing but a snapshot of etcd is that database, and any other one contains it.
+    fn is_repacked(&mut self, name: &str, gone: &Tracked) -> bool {
+        let (database, table) = match gone.item.kind {
+            ItemKind::Database => (name, None),
+            ItemKind::Table => (ancestors(name).next().unwrap_or_default(), base_name(name)),
+            _ => return false,
+        };
+        let Some(old) = self.previous(database) else { return false };
+        let is_container = |item: &Item| matches!(item.kind, ItemKind::Directory | ItemKind::Archive);
+        let is_inside = |inner: &str, outer: &str| ancestors(inner).any(|parent| parent == outer);
+        let has_become_container = self.census.items.get(database).is_some_and(is_container);
+        let is_same_database = |(other, item): &(&String, &Item)| {
+            let has_moved_in = has_become_container && is_inside(other, database);
+            let has_moved_out = is_inside(database, other) && self.previous(other).is_some_and(is_container);
+            item.kind == ItemKind::Database && (has_moved_in || has_moved_out) && old.names.resembles(item.names)
+        };
+        let Some((successor, _)) = self.census.items.iter().find(is_same_database) else { return false };
+        match table {
+            Some(table) => {
+                self.census.items.get(&joined(successor, table)).is_some_and(|now| !gone.has_collapsed(now, true))
+            }
+            None => self.taken.insert(successor),
+        }
     }
 
     fn find_successor(&mut self, name: &str, gone: &Tracked) -> Option<Move> {

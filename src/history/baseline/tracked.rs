@@ -68,6 +68,9 @@ pub(super) struct Absence {
     /// Whether a small or empty rest is left.
     #[serde(rename = "rest")]
     pub(super) has_rest: bool,
+    /// Whether a member that veritar cannot read has taken its place.
+    #[serde(rename = "unreadable", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_unreadable: bool,
     /// Whether the user still names the path.
     #[serde(rename = "named", skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_named: bool,

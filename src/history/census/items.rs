@@ -59,8 +59,23 @@ impl Census {
         own.or_else(|| self.proves_absence(name, item, Rank::of(name)).then(Item::default))
     }
 
+    /// Whether an item is, or is inside, a member whose format or key is unknown.
+    pub(crate) fn is_unreadable(&self, name: &str) -> bool {
+        ancestors(name).chain([name]).any(|path| self.items.get(path).is_some_and(|item| item.unreadable.is_some()))
+    }
+
+    /// Treats the members that were not decrypted for lack of any secret as if the user had skipped them.
+    pub fn skip_members_without_secret(&mut self) {
+        for item in self.items.values_mut() {
+            item.unreadable.take_if(|reason| *reason == Unreadable::NoSecret);
+        }
+    }
+
     /// Whether an item that the census lacks is known not to be in the backup.
     pub(crate) fn proves_absence(&self, name: &str, item: &Item, rank: Rank) -> bool {
+        if item.kind != ItemKind::File && self.is_unreadable(name) {
+            return true;
+        }
         let cut = match item.kind {
             _ if item.naming != Naming::None && self.has_named_paths => self.named_cut,
             ItemKind::File => return false,
@@ -119,6 +134,9 @@ pub struct Item {
     /// Whether only its content shows that a member is a database.
     #[serde(rename = "plain_name", skip_serializing_if = "Not::not")]
     pub(crate) has_plain_name: bool,
+    /// Why veritar has failed to read an unread member. Such a member does not replace an earlier item.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) unreadable: Option<Unreadable>,
     /// Whether the user has named the item, or a path around it that looks volatile.
     #[serde(rename = "named", skip_serializing_if = "Naming::is_none")]
     pub(crate) naming: Naming,
@@ -144,6 +162,17 @@ impl Item {
         self.bytes = self.bytes.saturating_add(more.bytes);
         self.names.merge(more.names);
     }
+}
+
+/// The reason why a member could not be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unreadable {
+    /// It is encrypted, and the user gave no passphrase or key.
+    NoSecret,
+    /// Its format is unknown, or none of the secrets opens it.
+    #[serde(other)]
+    Unknown,
 }
 
 /// The relation of an item to the paths that the user has named.

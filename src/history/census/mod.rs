@@ -11,9 +11,10 @@ mod sketch;
 mod taker;
 
 pub use database::DatabaseSize;
-pub use items::{Census, Item, ItemKind};
+pub use items::{Census, Item, ItemKind, Unreadable};
 pub(crate) use items::{Naming, Rank, ancestors};
-pub use place::{is_volatile_path, stable_path};
+pub(crate) use place::joined;
+pub use place::{is_volatile_database_path, is_volatile_path, stable_path};
 pub use profile::{
     EssentialFile, Essentials, HashedPath, Overlap, Profile, ProfileDirectory, ProfileTaker, Sample, SampledFile,
 };

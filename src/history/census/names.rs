@@ -102,14 +102,19 @@ fn changing_fields(fields: &[Field<'_>]) -> usize {
 }
 
 /// Like [`stable_name`], but also removes the suffixes of compression, encryption and rotation.
-pub(super) fn stable_file_name(mut name: &str) -> Cow<'_, str> {
+pub(super) fn stable_file_name(name: &str) -> Cow<'_, str> {
+    stable_name(without_layers(name))
+}
+
+/// Removes the suffixes of compression, encryption and rotation.
+pub(super) fn without_layers(mut name: &str) -> &str {
     while let Some((stem, suffix)) = name.rsplit_once('.')
         && !stem.is_empty()
         && (role_of(suffix).is_some_and(SuffixRole::is_layer) || (suffix.parse::<u8>().is_ok() && may_hold_items(stem)))
     {
         name = stem;
     }
-    stable_name(name)
+    name
 }
 
 /// Like [`stable_name`], which gives all partitions by date one name. The chunks of TimescaleDB also get one.

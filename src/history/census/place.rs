@@ -131,7 +131,14 @@ pub fn is_volatile_path(path: &[u8]) -> bool {
     place.innermost().is_volatile() || roles::is_volatile_file(base_name(&path))
 }
 
+/// Whether the path of a database suggests a cache, sessions or a queue.
+pub fn is_volatile_database_path(path: &[u8]) -> bool {
+    // A database in a temporary directory was put there for the backup.
+    let is_staged = parent_path(path).ends_with(b"tmp");
+    (is_volatile_path(path) && !is_staged) || roles::is_volatile_database(&String::from_utf8_lossy(base_name(path)))
+}
+
 /// Joins two paths, either of which may be empty.
-pub(super) fn joined(parent: &str, name: &str) -> String {
+pub(crate) fn joined(parent: &str, name: &str) -> String {
     [parent, if parent.is_empty() || name.is_empty() { "" } else { "/" }, name].concat()
 }

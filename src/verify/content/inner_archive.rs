@@ -13,7 +13,7 @@ use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::{Format, TrustPolicy};
 use veritar_history::document::Database;
-use veritar_history::suggests_data_loss;
+use veritar_history::{Unreadable, suggests_data_loss};
 use veritar_io::{CHUNK_BYTES, MemorySource, Source};
 use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
@@ -230,6 +230,8 @@ impl InnerArchive {
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();
         let sql = read.verified.as_ref().and_then(|verified| verified.purposes.only_file);
+        let wraps_empty_wal_database =
+            read.verified.as_ref().is_some_and(|verified| verified.purposes.is_empty_wal_database);
         let Verification { outcome, contents, facts } = read.conclude(options);
         let database = match is_single_file {
             true => only_file.map(|database| Database { is_packed: true, ..database }),
@@ -241,8 +243,16 @@ impl InnerArchive {
         let not_checked = contents.counts.map_or(0, |counts| counts.not_checked);
         let counts = ContentCounts { checked: 1, not_checked };
         let facts = Some(Box::new(facts));
-        let mut result =
-            MemberResult { has_data, is_encrypted, counts, database, facts, sql, ..MemberResult::default() };
+        let mut result = MemberResult {
+            has_data,
+            is_encrypted,
+            counts,
+            database,
+            facts,
+            sql,
+            wraps_empty_wal_database,
+            ..MemberResult::default()
+        };
 
         // Each finding is dropped, or becomes a fault of the member: either damage, or a sign that files are missing.
         let mut damage = Vec::new();
@@ -280,6 +290,9 @@ impl InnerArchive {
             if is_inconclusive_archive {
                 // The inner archive is inconclusive, for example for lack of a key, so it counts as not checked.
                 result.counts = ContentCounts { checked: 0, not_checked: not_checked.saturating_add(1) };
+                if finding.code == &code::ZIP_UNSUPPORTED {
+                    result.unreadable = Some(Unreadable::Unknown);
+                }
             } else if is_damage {
                 damage.push(to_fault(finding));
             } else if has_data {
@@ -320,7 +333,10 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
         }
         None => content,
         // A layer could not be opened, for example for lack of a key.
-        Some(obstacle) if damage.is_empty() => no_backup::not_checked(obstacle.message.clone()),
+        Some(obstacle) if damage.is_empty() => MemberResult {
+            unreadable: (obstacle.code != &code::LIMIT_REACHED).then_some(Unreadable::Unknown),
+            ..no_backup::not_checked(obstacle.message.clone())
+        },
         // A layer is damaged.
         Some(_) => {
             let mut result = MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::with_data() };

@@ -14,6 +14,7 @@ mod databases;
 mod deferred;
 mod feed;
 mod inner_archive;
+mod missing_logs;
 mod no_backup;
 mod purpose;
 mod secrets;
@@ -23,8 +24,8 @@ use std::sync::Arc;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
 use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
-use veritar_history::Facts;
 use veritar_history::document::Database;
+use veritar_history::{Facts, Unreadable};
 use veritar_io::{MemorySource, zeros};
 use veritar_probe::{
     CheckedContent, ContentFault, Probe, ProbeInput, ProbeResult, ProbeSettings, SqlTraits, damage_probe,
@@ -64,6 +65,10 @@ pub(crate) struct MemberResult {
     pub(crate) sql: Option<SqlTraits>,
     /// Whether the member is a pointer of Git LFS.
     pub(crate) is_pointer: bool,
+    /// Whether the layers of the member hold an SQLite database in WAL mode that has no rows.
+    wraps_empty_wal_database: bool,
+    /// Why the member could not be read. It is `None` if only a limit has prevented the check.
+    pub(crate) unreadable: Option<Unreadable>,
 }
 
 impl MemberResult {
@@ -227,7 +232,13 @@ impl<'s> ContentCheck<'s> {
         match state {
             CheckState::Idle | CheckState::AwaitingHead(_) => None,
             CheckState::Decided(result) => Some(result),
-            CheckState::Opening(feed) => Some(feed.finish(&mut self.secrets)),
+            CheckState::Opening(feed) => {
+                let mut result = feed.finish(&mut self.secrets);
+                if result.unreadable.is_some() && result.is_encrypted && self.secrets.has_found_none() {
+                    result.unreadable = Some(Unreadable::NoSecret);
+                }
+                Some(result)
+            }
             CheckState::CountingZeros(run) => Some(run.finish(FileName::new(&self.path))),
             CheckState::Probing(probe, file) => {
                 let content = CheckedContent { file, result: Arc::new(probe.finish()), incomplete: Vec::new() };

@@ -7,6 +7,7 @@ use veritar_archive::{ContentKind, ContentOrigin, ExpectedContent, FileName, Tre
 use veritar_core::code::{self, Severity};
 use veritar_core::{before_secret, escaped_short, to_u64};
 use veritar_envelope::{MAX_EMPTY_ARCHIVE_BYTES, diagnose};
+use veritar_history::Unreadable;
 use veritar_io::leading_zeros;
 use veritar_probe::ContentFault;
 
@@ -77,7 +78,11 @@ fn by_treatment(treatment: Treatment, description: impl FnOnce() -> String) -> M
         Treatment::CannotCheck => (&code::CONTENT_NOT_CHECKED, Severity::Info, "the content was not checked:"),
     };
     let mut result = match treatment {
-        Treatment::CannotCheck => MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() },
+        Treatment::CannotCheck => MemberResult {
+            counts: ContentCounts::NOT_CHECKED,
+            unreadable: Some(Unreadable::Unknown),
+            ..MemberResult::with_data()
+        },
         _ => MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::default() },
     };
     let message = format!("{introduction} {}", description());

@@ -12,6 +12,7 @@ use veritar_core::{Area, Finding, normalized, split_path};
 use veritar_probe::SqlTraits;
 
 use super::MemberResult;
+use super::missing_logs::MissingLogs;
 
 /// A member is old if it was last changed this long before the newest one.
 const OLD_SECONDS: i64 = 30 * 24 * 3600;
@@ -74,7 +75,10 @@ struct Suspect {
 #[derive(Default)]
 pub(crate) struct MemberPurposes {
     /// The traits of a single file that is read like an archive.
-    pub(crate) only_file: Option<SqlTraits>,
+    pub(super) only_file: Option<SqlTraits>,
+    /// Whether that file is an SQLite database in WAL mode that has no rows.
+    pub(super) is_empty_wal_database: bool,
+    pub(crate) missing_logs: MissingLogs,
     /// The suspects by their offsets.
     suspects: HashMap<u64, Suspect>,
     scripts_by_directory: HashMap<Vec<u8>, u64>,
@@ -84,8 +88,15 @@ pub(crate) struct MemberPurposes {
 }
 
 impl MemberPurposes {
+    /// Records the result for a single file that is read like an archive.
+    pub(crate) fn set_only_file(&mut self, result: &MemberResult) {
+        self.only_file = result.sql;
+        self.is_empty_wal_database = result.may_have_rows_in_log();
+    }
+
     /// Records a member. Returns whether it is a script, which must not count as a database.
     pub(crate) fn add(&mut self, path: &[u8], offset: u64, modified: i64, result: &MemberResult) -> bool {
+        self.missing_logs.add(path, offset, result);
         let has_faults = result.content.as_ref().is_some_and(|content| !content.result.faults().is_empty());
         self.has_sound_data |= result.has_data && !has_faults;
         let Some(content) = &result.content else { return false };

@@ -19,6 +19,11 @@ impl<'s> MemberSecrets<'s> {
         Self { provider, fetched: None, error: None }
     }
 
+    /// Whether a member has needed a secret, but the user gave none.
+    pub(super) fn has_found_none(&self) -> bool {
+        self.fetched.as_ref().is_some_and(|secrets| secrets.passphrases.is_empty() && secrets.secret_keys.is_empty())
+    }
+
     pub(super) fn fetch(&mut self) -> &KnownSecrets {
         self.fetched.get_or_insert_with(|| match (self.provider.passphrases(), self.provider.secret_keys()) {
             (Ok(passphrases), Ok(secret_keys)) => KnownSecrets { passphrases, secret_keys, unlock_keys: Vec::new() },

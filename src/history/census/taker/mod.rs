@@ -1,6 +1,7 @@
 //! Adds up the members of an archive while they are read, in bounded memory.
 
 mod named;
+mod unreadable;
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -14,6 +15,7 @@ use super::roles::{Role, is_volatile_database, is_volatile_file};
 use super::selection::{MAX_NAME_BYTES, Selection};
 use super::sketch::short_hash;
 use named::NamedPaths;
+use unreadable::UnreadableMember;
 
 const MAX_DIRECTORIES: usize = 256;
 
@@ -39,6 +41,8 @@ pub struct CensusTaker {
     tables: Selection<MAX_TABLES>,
     /// The time and the file name of the newest member for each name. An archive can hold the dumps of several days.
     copies: BTreeMap<String, (i64, String)>,
+    /// The newest unreadable member for each name.
+    unreadable: BTreeMap<String, UnreadableMember>,
     /// The first small SQLite files.
     small_files: Vec<String>,
     volatile_bytes: u64,
@@ -209,6 +213,7 @@ impl CensusTaker {
 
     /// Returns the census, and the size of the volatile content.
     pub fn finish(mut self) -> (Census, u64) {
+        self.add_unreadable_items();
         self.add_pending();
         self.directories.add("", Item { count: Some(0), ..Item::default() });
         let mut census = Census {
