@@ -51,7 +51,9 @@ impl FactCollector {
 
     /// Adds what the content check has found in the member at `path`.
     pub(crate) fn add_checked(&mut self, path: &[u8], result: &MemberResult) {
-        if result.counts.checked == 0 && result.counts.not_checked > 0 {
+        if let Some(reason) = result.unreadable {
+            self.census.add_unreadable(path, reason);
+        } else if result.counts.checked == 0 && result.counts.not_checked > 0 {
             self.census.add_unread(path);
         } else if let Some(inner) = &result.facts {
             self.has_encrypted_content |= result.is_encrypted;

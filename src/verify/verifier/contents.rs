@@ -119,7 +119,7 @@ impl Verifier<'_> {
         self.has_encrypted_members |= result.is_encrypted;
         self.counts += result.counts;
         if self.single_file.is_some() {
-            self.purposes.only_file = result.sql;
+            self.purposes.set_only_file(&result);
         }
         let is_script =
             self.single_file.is_none() && self.purposes.add(path, offset, self.facts.census.current.modified, &result);
