@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, base_name_str, escaped_short, parent_path_str};
+use veritar_core::{Area, Container, base_name_str, escaped_short, parent_path_str};
 use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall, is_representative};
 use veritar_history::{BackupTime, SeriesPosition, TimeSource, date_in, suggests_data_loss};
 
@@ -166,7 +166,7 @@ impl Backup {
             File::Skipped(file) => (None, file.bytes),
         };
         // A directory that was verified as one backup has no accounts, and its size is that of its content.
-        let content_bytes = record.and_then(|record| record.accounts).map_or(bytes, |accounts| accounts.payload_bytes);
+        let content_bytes = record.and_then(uncompressed_bytes).unwrap_or(bytes);
         let facts = record.map(ArchiveRecord::facts).unwrap_or_default();
         let chain = record.and_then(|record| record.receipt.as_ref()?.chain.as_deref().cloned());
         Self {
@@ -301,4 +301,12 @@ fn can_compare_stable_sizes(backups: &[Backup]) -> bool {
         .zip(recent().filter_map(|backup| backup.content_bytes).max());
     recent().all(|backup| backup.compared_bytes.is_some())
         && largest.is_some_and(|(stable, content)| is_representative(stable, content))
+}
+
+/// Returns the size of the content. The accounts of a zip file have the sizes of its members after compression.
+fn uncompressed_bytes(record: &ArchiveRecord) -> Option<u64> {
+    match &record.inventory {
+        Some(members) if record.packaging().container == Some(Container::Zip) => Some(members.content_bytes),
+        _ => Some(record.accounts?.payload_bytes),
+    }
 }
