@@ -14,6 +14,7 @@ mod real_programs;
 mod schedules;
 mod sqlite_logs;
 mod steps;
+mod unreadable;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;

@@ -47,3 +47,36 @@ fn the_steps_keep_an_old_log_away_from_the_restored_database() {
         assert_eq!(out, "3000\n", "{backup}");
     }
 }
+
+#[test]
+fn a_database_that_has_left_its_rows_in_its_log_causes_a_warning() {
+    if !program("sqlite3") {
+        return;
+    }
+    let shell = Shell::new(
+        "sqlite3 live.db 'PRAGMA journal_mode=wal' 'CREATE TABLE t(a)' 'PRAGMA wal_checkpoint(truncate)' \
+             'INSERT INTO t VALUES (1)' '.system cp live.db bare.db; cp live.db-wal log'
+         sqlite3 unused.db 'CREATE TABLE t(a)'",
+    );
+    assert_eq!(shell.ok("for name in bare live; do sqlite3 $name.db 'SELECT count(*) FROM t'; done"), "0\n1\n");
+
+    let warnings =
+        |file: &str| shell.ok(&format!("veritar verify --allow-unknown {file}")).matches("[dump/no-rows]").count();
+    assert_eq!(["bare.db", "live.db", "unused.db"].map(warnings), [1, 0, 0]);
+    for (files, expected) in [
+        ("cp bare.db d", 1),
+        ("cp bare.db unused.db d", 1),
+        ("cp bare.db d/database.sqlite", 1),
+        ("gzip < bare.db > d/bare.db.gz", 1),
+        ("cp bare.db d; cp log d/bare.db-wal", 0),
+        ("cp bare.db d; touch d/bare.db-wal", 0),
+        ("cp bare.db live.db d", 0),
+        ("cp unused.db d", 0),
+        ("cp bare.db d/cache.db", 0),
+        ("mkdir d/.local; cp bare.db d/.local", 0),
+        ("tee d/{a,b,c,d,e}.db < bare.db", 0),
+    ] {
+        shell.ok(&format!("rm -rf d; mkdir d; seq 900 > d/notes; {files}; tar -czf a.tgz -C d ."));
+        assert_eq!(warnings("a.tgz"), expected, "{files}");
+    }
+}
