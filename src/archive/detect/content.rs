@@ -282,7 +282,8 @@ fn has_word_ending(line: &str, ending: &str) -> bool {
 /// Recognises text that a program may have written instead of a backup. Returns `None` for source code and
 /// configuration, which begin with a comment, a bracket or a statement.
 fn classify_short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
-    if name.is_named_by(text.as_bytes()) {
+    // A script such as `cron.daily/backup` may end by calling the program of the same name.
+    if name.is_named_by(text.as_bytes()) && !text.starts_with("#!") {
         return Some(ContentKind::ErrorMessage);
     }
     let line = text.trim_start().lines().next()?;

@@ -228,3 +228,10 @@ fn bbolt_of_another_program_passes() {
     assert!(shell.ok("veritar verify portainer.db").contains("passes bbolt"));
     assert!(shell.fails("cp portainer.db etcd.db; veritar verify etcd.db", 1, &[]).contains("bbolt#named-like-etcd"));
 }
+
+#[test]
+fn a_script_that_ends_with_its_own_name_is_no_failed_backup() {
+    let shell =
+        support::shell::Shell::new("printf '#!/bin/sh\\n/usr/sbin/dbbackup\\n' > dbbackup; tar -cf a.tar dbbackup");
+    shell.ok("veritar verify --rules none --fail-on warning a.tar");
+}
