@@ -267,7 +267,7 @@ impl<'a> Splitter<'a> {
     }
 }
 
-/// Returns the part of a file name that repeats its start after a date, like the second `db1` in `db1_2026.May.db1.sql`.
+/// Returns the part of a name that repeats its start after a month, like the second `db1` in `db1_2026.May.db1.sql`.
 fn repetition(path: &str) -> Option<Range<usize>> {
     let name = veritar_core::base_name_str(path);
     let stem = name.rsplit_once('.')?.0;

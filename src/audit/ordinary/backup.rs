@@ -237,8 +237,8 @@ impl Backup {
     }
 }
 
-/// Whether an archive is intact, and fails only because its directories have no files. That is how `tar --newer` records
-/// a night without changes.
+/// Whether an archive is intact, and fails only because its directories have no files. That is how `tar --newer`
+/// records a night without changes.
 fn has_only_directories(record: &ArchiveRecord) -> bool {
     let mut errors = record.findings.iter().filter(|finding| finding.severity == Severity::Error);
     let is_harmless = |error: &Finding| error.code == code::TAR_NO_FILES.id || doubts_only_completeness(error);

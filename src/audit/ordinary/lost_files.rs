@@ -40,6 +40,8 @@ struct Followed<'b> {
     streak: usize,
     /// The last backup with its content.
     last: &'b Backup,
+    /// The last such backup that still exists.
+    last_existing: Option<&'b Backup>,
     /// The first backup without it.
     lost_in: Option<&'b Backup>,
 }
@@ -48,9 +50,9 @@ struct Followed<'b> {
 pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details: &dyn Details, choices: &ItemChoices) {
     let watched: Vec<HashedPath> = choices.watched.iter().map(|path| HashedPath::of(path.as_bytes())).collect();
     let reported: Vec<HashedPath> = losses.iter().map(|loss| HashedPath::of(loss.name.as_bytes())).collect();
-    for (path, Followed { file, streak, last, lost_in }) in follow(recent(backups), details, &watched) {
+    for (path, Followed { file, streak, last, last_existing, lost_in }) in follow(recent(backups), details, &watched) {
         let Some(next) = lost_in.filter(|next| !is_in_lost_directory(&path, last, next, details)) else { continue };
-        let name = file.path.or_else(|| name_in(last, &path, details));
+        let name = file.path.or_else(|| name_in(last_existing?, &path, details));
         let loss = Loss {
             is_sealed: name.is_none(),
             name: name.unwrap_or_else(|| path.as_str().to_owned()),
@@ -58,6 +60,7 @@ pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details
             bytes: file.version.map_or(0, |(bytes, _)| bytes),
             backups: to_u64(streak),
             last: Sighting { archive: last.path.clone(), time: last.start().unwrap_or_default(), sequence: 0 },
+            earlier_copy: last_existing.filter(|_| last.is_deleted).map(|backup| backup.path.clone()),
             since: next.start(),
             is_reported: true,
             ..Loss::default()
@@ -99,11 +102,14 @@ fn follow<'b>(
         });
 
         for (path, file) in &now.files {
-            let (streak, name) = followed.get(path).map_or((0, None), |known| (known.streak, known.file.path.clone()));
             if file.version.is_some() {
+                let known = followed.get(path);
+                let streak = known.map_or(0, |known| known.streak) + 1;
+                let last_existing =
+                    if backup.is_deleted { known.and_then(|known| known.last_existing) } else { Some(backup) };
                 let mut file = file.clone();
-                file.path = file.path.or(name);
-                followed.insert(path.clone(), Followed { file, streak: streak + 1, last: backup, lost_in: None });
+                file.path = file.path.or_else(|| known?.file.path.clone());
+                followed.insert(path.clone(), Followed { file, streak, last: backup, last_existing, lost_in: None });
             } else if let Some(known) = followed.get_mut(path).filter(|known| known.lost_in.is_none()) {
                 // A file that is only listed may have been empty or excluded all along.
                 known.streak += 1;

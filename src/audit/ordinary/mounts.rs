@@ -9,7 +9,8 @@ use veritar_history::{Item, ItemChoices, ItemKind, Loss, Sighting};
 use super::backup::Backup;
 use crate::losses::Censuses;
 
-/// Returns the directory with most files of the full backup, if it has since been empty. `chain` is sorted oldest first.
+/// Returns the directory with most files of the full backup, if it has since been empty. `chain` begins with that
+/// backup.
 pub(super) fn emptied_directory(
     chain: &[&Backup],
     records: &[ArchiveRecord],
