@@ -266,7 +266,7 @@ fn schema_has_exactly_the_keys_that_the_parser_reads() {
     // For an unknown key, the parser lists those of the table.
     let tables = "[root] [detect] [archive] [archive.entries] [archive.unique] [archive.max-age] [archive.min-size-ratio] \
                   [[entry]] [entry.count] [entry.mode] [[forbidden]] [[capture]] [[group]] [[pair]] [[issued]] [[reference]] \
-                  [[raft]] [[together]] [[checksums]] [[coverage]]";
+                  [[raft]] [[together]] [[checksums]] [[coverage]] [[detect.common]]";
     let unknown = format!("{} = 1\n", "x".repeat(100));
     let text: String = tables.split(' ').map(|table| format!("{table}\n{unknown}")).collect();
     let errors = parse_rules("keys.toml", &format!("{unknown}{text}"), &Limits::default()).unwrap_err();
