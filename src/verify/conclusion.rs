@@ -280,7 +280,8 @@ impl ReadArchive {
         if self.read_outcome.findings.iter().any(|finding| finding.code == &code::TAR_INCREMENTAL) {
             return false;
         }
-        let has_devices_or_pipes = verified.inventory.others > 0;
+        let has_label = self.read_outcome.findings.iter().any(|finding| finding.code == &code::TAR_LABEL);
+        let has_devices_or_pipes = verified.inventory.others > u64::from(has_label);
         !(verified.has_data || has_devices_or_pipes)
     }
 
@@ -319,6 +320,8 @@ fn allows_zeros_at_end(set: &RuleSet) -> bool {
 fn describe_missing_data(members: &MemberCounts) -> &'static str {
     if members.directories == members.entries {
         "it contains only empty directories"
+    } else if members.files == 0 && members.links == 0 {
+        "it has a volume label, but no files"
     } else if members.files == 0 {
         "it contains only links, not the files that they point to"
     } else if members.content_bytes == 0 {
