@@ -88,6 +88,8 @@ pub struct SeriesOptions {
     pub full: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub skipped: Vec<SkippedFile>,
+    /// Whether the records include the deleted archives that earlier audits have seen.
+    pub has_history: bool,
     /// The paths of the archives that are symbolic links.
     pub links: BTreeSet<String>,
     /// The files that the user has excluded. They still exist, so no skipped file has replaced them.

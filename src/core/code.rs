@@ -1616,7 +1616,7 @@ codes! {
     AUDIT_CHAIN_GAP = "audit/chain-gap", Error(Loss), Fail,
         "a chain of incremental backups lacks an archive",
         "Each archive has only the changes since the one before. A restore succeeds without the missing one, but lacks the files that were added or changed in that run.",
-        "Put the missing archive back, or make a full backup. If the job did not run and tar only excluded these files, nothing is lost.";
+        "Put the missing archive back, or make a full backup. If the job did not run, or tar only excluded these files, nothing is lost; then add `--severity audit/chain-gap=warning`.";
     AUDIT_CHANGED_FILE = "audit/changed-file", Warning(Alarm), Fail,
         "a file changed while the backup read it",
         "The archive is intact, but may have a mixture of the old and the new content of that file.",

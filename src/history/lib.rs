@@ -42,9 +42,9 @@ mod text_or_bytes;
 pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
 pub use census::{
-    Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, HashedPath, Item, ItemKind, Overlap, Profile,
-    ProfileDirectory, ProfileTaker, Sample, SampledFile, Unreadable, is_volatile_database_path, is_volatile_path,
-    stable_path,
+    Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, FileVersion, HashedPath, Item, ItemKind, Overlap,
+    Profile, ProfileDirectory, ProfileLink, ProfileTaker, Sample, SampledFile, Unreadable, is_volatile_database_path,
+    is_volatile_path, stable_path,
 };
 pub use facts::{
     ChainLink, Facts, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging,

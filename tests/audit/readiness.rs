@@ -474,7 +474,8 @@ fn unchanged_archives_are_not_read_again() {
     assert_eq!(verdict(&audit_with_results(folder, results)), "ready");
 
     // A change of the stored result appears in the report, so the archive was not read.
-    let stored = std::fs::read_dir(results).unwrap().next().unwrap().unwrap().path();
+    let mut paths = std::fs::read_dir(results).unwrap().map(|entry| entry.unwrap().path());
+    let stored = paths.find(|path| path.is_file()).unwrap();
     let text = std::fs::read_to_string(&stored).unwrap();
     assert!(text.contains("\"entries\":27,"));
     std::fs::write(&stored, text.replace("\"entries\":27,", "\"entries\":28,")).unwrap();

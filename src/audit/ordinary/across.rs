@@ -6,7 +6,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped_short, shell_quoted};
 use veritar_history::document::DatabaseKind::{PostgresCustom, PostgresDirectory, PostgresSql};
 use veritar_history::document::{ArchiveRecord, Database};
-use veritar_history::{ItemKind, strays};
+use veritar_history::{ItemKind, short_name, strays};
 
 use super::grouping::Group;
 use super::{AllSeries, Series, checks, runs};
@@ -53,7 +53,7 @@ impl<'a> AllSeries<'a> {
             return;
         }
         for series in listed {
-            let name = newest(series).and_then(ArchiveRecord::database_name).unwrap_or(&series.label);
+            let name = newest(series).and_then(ArchiveRecord::database_name).unwrap_or(short_name(&series.name));
             if matches!(name, "postgres" | "template1") {
                 series.muted.extend(series.findings.iter().position(|finding| *finding.code == code::DUMP_NO_TABLE));
             }

@@ -45,6 +45,8 @@ pub(crate) struct Backup {
     pub(crate) machine: Option<String>,
     /// The position of the backup that an incremental backup builds on.
     pub(crate) predecessor: Option<usize>,
+    /// The number of increments without listings that follow this full backup, and so also restore its files.
+    pub(super) unlisted_increments: usize,
     /// Whether it has the changes of the increments between its predecessor and itself.
     pub(super) skips_increments: bool,
     /// The name of the archive that it builds on, according to its label.
@@ -190,6 +192,7 @@ impl Backup {
             sequence: member.dated.sequence.clone(),
             machine: record.and_then(|record| record.receipt.as_ref()?.facts.get("machine").cloned()),
             predecessor: None,
+            unlisted_increments: 0,
             skips_increments: false,
             labelled_base: None,
             chain,
@@ -218,11 +221,13 @@ impl Backup {
         }
     }
 
-    /// Returns the escaped file name. If only the directory has the date, that directory is included.
+    /// Returns the escaped file name. If only its nearest directories have the date, those are included.
     pub(crate) fn name(&self) -> String {
-        let (name, directory) = (base_name_str(&self.path), base_name_str(parent_path_str(&self.path)));
-        let needs_directory = date_in(name).is_none() && date_in(directory).is_some();
-        escaped_short(if needs_directory { format!("{directory}/{name}") } else { name.to_owned() }.as_bytes())
+        /// This allows for `2026/12/21/web1/site.tar`.
+        const MAX_COMPONENTS: usize = 5;
+        let ends = self.path.rmatch_indices('/').map(|(slash, _)| &self.path[slash + 1..]).chain([&*self.path]);
+        let dated = ends.take(MAX_COMPONENTS).find(|end| date_in(end).is_some());
+        escaped_short(dated.unwrap_or(base_name_str(&self.path)).as_bytes())
     }
 
     pub(crate) fn time_text(&self) -> String {

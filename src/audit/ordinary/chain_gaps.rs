@@ -26,12 +26,14 @@ const HALF_A_DAY: SignedDuration = SignedDuration::from_hours(12);
 
 /// The evidence that an archive is missing before an incremental backup.
 pub(super) struct ChainGap {
-    pub(super) is_certain: bool,
+    /// Whether the chain counts as broken.
+    pub(super) is_error: bool,
     pub(super) message: String,
 }
 
-/// Returns the gaps by the position of the backup that follows each.
-pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<usize, ChainGap> {
+/// Returns the gaps by the position of the backup that follows each. `has_history` says that `backups` includes
+/// deleted ones.
+pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord], has_history: bool) -> BTreeMap<usize, ChainGap> {
     let listing = |backup: &Backup| {
         let record = records.get(backup.record?).filter(|_| backup.condition == Condition::Intact)?;
         record.facts.as_ref()?.listing.as_deref()
@@ -53,7 +55,7 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
     let mut gaps = BTreeMap::new();
     for (position, previous, backup) in increments() {
         if let Some(gap) = recorded_gap(previous, backup) {
-            gaps.insert(position, ChainGap { is_certain: true, message: format!("{} {gap}", backup.name()) });
+            gaps.insert(position, ChainGap { is_error: true, message: format!("{} {gap}", backup.name()) });
             continue;
         }
         if backup.confirmed_base().is_some() || backup.skips_increments {
@@ -86,7 +88,9 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord]) -> BTreeMap<us
         let verb = if is_certain { "needs" } else { "may need" };
         let message =
             format!("{} {verb} an archive that was made after {}: {evidence}", backup.name(), previous.name());
-        gaps.insert(position, ChainGap { is_certain, message });
+        // Without listings, receipts or a history, nothing else would show that an archive was deleted.
+        let is_only_sign = listing(backup).is_none() && backup.sequence.is_none() && !has_history;
+        gaps.insert(position, ChainGap { is_error: is_certain || is_only_sign, message });
     }
     gaps
 }

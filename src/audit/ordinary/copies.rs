@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{date_in, words_of};
+use veritar_history::{Profile, date_in, words_of};
 
 use super::grouping::Group;
 use crate::options::AuditOptions;
@@ -126,6 +126,8 @@ struct Source<'a> {
     directories: Vec<&'a str>,
     words: BTreeSet<String>,
     newest: &'a ArchiveRecord,
+    /// The profile with the most files, which is that of a full backup.
+    profile: Option<&'a Profile>,
     files: BTreeSet<FileIdentity<'a>>,
 }
 
@@ -143,6 +145,7 @@ impl<'a> Source<'a> {
             directories: directories.collect(),
             words: words.filter(|word| !word.is_empty()).map(str::to_owned).collect(),
             newest,
+            profile: existing(group).filter_map(|(_, record)| record.profile()).max_by_key(|profile| profile.files),
             files: group.records().map(|(_, record)| FileIdentity::of(record)).collect(),
         })
     }
@@ -158,7 +161,7 @@ impl<'a> Source<'a> {
             return false;
         }
         let database = self.newest.database_name();
-        let has_same_files = self.newest.profile().zip(other.newest.profile()).is_some_and(|(own, others)| {
+        let has_same_files = self.newest.profile().zip(other.profile).is_some_and(|(own, others)| {
             let overlap = own.sample.overlap_with(&others.sample);
             overlap.unchanged > 2 * (overlap.changed + overlap.missing)
         });

@@ -122,10 +122,15 @@ impl<'a> Group<'a> {
         gaps.filter(|gap| *gap >= SignedDuration::from_mins(30)).min()
     }
 
-    /// Whether `pattern` is a name of the series. A `*` in it also stands for a number, so that it still applies when
-    /// one archive is left.
+    /// Whether `pattern` is a name of the series. A `*` in it stands for any numbers, because further archives can
+    /// change which of those are part of the name.
     pub(super) fn matches(&self, pattern: &str) -> bool {
-        self.is_named(pattern) || pattern == joins::with_wildcards(&self.name, pattern)
+        let fixed_parts = |name: &str| -> Vec<String> {
+            let parts = name.split('*').map(|part| part.trim_matches(['.', '-', '_']));
+            parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
+        };
+        let masked = joins::with_wildcards(&self.name, pattern);
+        self.is_named(pattern) || (pattern.contains('*') && fixed_parts(pattern) == fixed_parts(&masked))
     }
 
     pub(super) fn matches_any(&self, patterns: &[String]) -> bool {

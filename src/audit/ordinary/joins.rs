@@ -95,6 +95,13 @@ impl<'a> Host<'a> {
                     || is_increment(only)
                     || (self.is_numbered && Content::of(only).is_none_or(|own| own.profile.files == 0 || repeats(own)))
             }
+            // Each level has a number of its own, and returns once in a cycle.
+            _ if self.has_words_of(other) => {
+                let is_orphan = |member: &Member<'_>| member.end() < own.members.first().and_then(Member::end);
+                let mut known =
+                    other.members.iter().filter(|member| Content::of(member).is_some() && !is_orphan(member));
+                known.next_back().is_some_and(is_increment) && known.all(|member| self.full_backup_of(member).is_some())
+            }
             members => {
                 let is_more_frequent =
                     own.shortest_interval().is_none_or(|own| Some(own / 2) > other.shortest_interval());

@@ -1,8 +1,8 @@
 //! Decides which backups of a series are incremental.
 //!
 //! An archive that lacks the old files of the last full backup may be an increment, but an unmounted disk looks the
-//! same. It therefore needs a second sign: `--incremental`, a level in its name, or a label that names an earlier
-//! archive. The listings and the snapshot file of GNU tar need no such sign.
+//! same. It therefore needs a second sign: `--incremental`, a level in its name or label, or a label that names an
+//! earlier archive. The listings and the snapshot file of GNU tar need no such sign.
 
 use std::collections::BTreeSet;
 
@@ -81,7 +81,7 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
     let has_levels = members.array_windows().any(|[one, next]| one.dated.level != next.dated.level);
     let is_declared_incremental = group.matches_any(&options.series.incremental);
     let is_declared_full = group.matches_any(&options.series.full);
-    let is_hollow = are_all_hollow(members);
+    let has_only_changes = have_only_changes(members);
 
     let mut extents = Vec::new();
     let mut last_full: Option<Content<'_>> = None;
@@ -92,8 +92,11 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
 
         // Next to a receipt, a word that all names have is a part of the job's name.
         let is_named_so = member.dated.level == Some(Level::Incremental) && member.file.describe().receipt.is_none();
-        let has_own_sign = is_named_so || is_hollow || labelled_base(member, earlier).is_some();
+        let is_labelled_so =
+            content.is_some_and(|own| own.profile.has_incremental_label) || labelled_base(member, earlier).is_some();
+        let has_own_sign = is_named_so || is_labelled_so || has_only_changes;
         let shows_all_files = |content: Content<'_>| match last_full {
+            None if is_named_so && member.dated.has_level_after_date => false,
             Some(full) => content.repeats(full),
             None => {
                 content.has_files_older_than(LONGEST_CYCLE)
@@ -192,17 +195,28 @@ pub(super) fn have_other_files(earlier: &Member<'_>, later: &Member<'_>) -> bool
     has_other_names && checks.checked.saturating_add(checks.not_checked) * 2 < now.profile.files
 }
 
-/// Whether all archives consist of old, empty directories and changing new files, as `tar --newer` writes them. With
-/// or without their disk, they are no full backups.
-fn are_all_hollow(members: &[&Member<'_>]) -> bool {
+/// Whether every archive has just the latest changes of a larger tree. With or without its disk, none is a full backup.
+fn have_only_changes(members: &[&Member<'_>]) -> bool {
+    let contents = || members.iter().filter_map(|member| Content::of(member));
+    if contents().any(|content| content.has_files_older_than(8 * DAY)) {
+        return false;
+    }
+    let pairs = members.array_windows().filter(|[earlier, later]| have_other_files(earlier, later));
+    let pairs = pairs.filter_map(|[earlier, later]| Content::of(earlier).zip(Content::of(later)));
+    let dropping_files: Vec<_> = pairs.filter(|(before, now)| !now.repeats(*before)).collect();
+
+    // `tar --newer` stores all directories, even those without a changed file.
     let is_hollow = |content: Content<'_>| {
-        let directories = || content.profile.directories.iter();
-        let hollow = directories().filter(|directory| directory.is_empty && directory.modified < content.time - DAY);
-        hollow.count() >= 2 && !content.has_files_older_than(2 * DAY)
+        let directories = content.profile.directories.iter();
+        directories.filter(|directory| directory.is_empty && directory.modified < content.time - DAY).count() >= 2
     };
-    let drops_files = |[earlier, later]: &[&Member<'_>; 2]| {
-        let contents = Content::of(earlier).zip(Content::of(later));
-        have_other_files(earlier, later) && contents.is_some_and(|(before, now)| !now.repeats(before))
+    // A job that replaces all its files writes them just before it packs them, or keeps none of their names.
+    let has_work_of_the_day = |(before, now): &&(Content<'_>, Content<'_>)| {
+        now.has_files_older_than(DAY / 8) && before.profile.sample.overlap_with(&now.profile.sample).changed > 0
     };
-    members.iter().filter_map(|member| Content::of(member)).all(is_hollow) && members.array_windows().any(drops_files)
+    let mut counts: Vec<u64> = contents().map(|content| content.profile.files).collect();
+    counts.sort_unstable();
+    let has_large_one = counts.last().map(|largest| largest / FULL_FACTOR) > counts.get(counts.len() / 2).copied();
+    (!dropping_files.is_empty() && contents().all(is_hollow))
+        || (dropping_files.iter().filter(has_work_of_the_day).count() * 2 > members.len() && !has_large_one)
 }

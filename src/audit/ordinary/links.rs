@@ -41,7 +41,14 @@ pub(super) fn link_increments(backups: &mut [Backup], records: &[Option<&Archive
         }
         last_by_name.insert(base_name_str(&backup.path).to_owned(), position);
     }
-    (0..backups.len()).for_each(|position| skip_superseded(backups, records, position));
+    for position in 0..backups.len() {
+        if backups[position].is_incremental {
+            skip_superseded(backups, records, position);
+        } else if sample(records[position]).is_some() {
+            let later = backups[position + 1..].iter().take_while(|later| later.is_incremental);
+            backups[position].unlisted_increments = later.count();
+        }
+    }
 }
 
 /// Returns the sample of an archive without listings.
@@ -89,7 +96,8 @@ fn skip_superseded(backups: &mut [Backup], records: &[Option<&ArchiveRecord>], p
     while let Some(link) = predecessor.filter(is_superseded) {
         predecessor = backups[link].predecessor;
     }
+    let repeats_predecessor = predecessor.and_then(changes_in).is_some_and(|changes| repeats(&changes));
     let backup = &mut backups[position];
-    backup.skips_increments = backup.predecessor != predecessor;
+    backup.skips_increments = backup.predecessor != predecessor || repeats_predecessor;
     backup.predecessor = predecessor;
 }

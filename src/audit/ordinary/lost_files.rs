@@ -57,7 +57,7 @@ pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details
             is_sealed: name.is_none(),
             name: name.unwrap_or_else(|| path.as_str().to_owned()),
             kind: ItemKind::File,
-            bytes: file.version.map_or(0, |(bytes, _)| bytes),
+            bytes: file.version.map_or(0, |version| version.bytes),
             backups: to_u64(streak),
             last: Sighting { archive: last.path.clone(), time: last.start().unwrap_or_default(), sequence: 0 },
             earlier_copy: last_existing.filter(|_| last.is_deleted).map(|backup| backup.path.clone()),
@@ -104,7 +104,7 @@ fn follow<'b>(
         for (path, file) in &now.files {
             if file.version.is_some() {
                 let known = followed.get(path);
-                let streak = known.map_or(0, |known| known.streak) + 1;
+                let streak = known.map_or(0, |known| known.streak) + 1 + backup.unlisted_increments;
                 let last_existing =
                     if backup.is_deleted { known.and_then(|known| known.last_existing) } else { Some(backup) };
                 let mut file = file.clone();

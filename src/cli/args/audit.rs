@@ -234,6 +234,7 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.incremental = args.incremental.iter().filter(|name| !name.is_empty()).cloned().collect();
+    options.series.has_history = args.results.is_some();
     options.series.full.clone_from(&args.full);
     options.series.secret_options = typed_secret_options(&args.reading.keys);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);

@@ -16,6 +16,7 @@ pub(crate) use items::{Naming, Rank, ancestors};
 pub(crate) use place::joined;
 pub use place::{is_volatile_database_path, is_volatile_path, stable_path};
 pub use profile::{
-    EssentialFile, Essentials, HashedPath, Overlap, Profile, ProfileDirectory, ProfileTaker, Sample, SampledFile,
+    EssentialFile, Essentials, FileVersion, HashedPath, Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker,
+    Sample, SampledFile,
 };
 pub use taker::CensusTaker;

@@ -151,14 +151,17 @@ impl<'s> Trial<'s> {
         if self.is_unmistakable() {
             return true;
         }
+        let has_month_name = self.stamps.iter().all(|stamp| stamp.has_month_name);
         if self.rhythm.len() == 1 && !self.is_regular() {
-            return self.has_year() && self.reading.has_day() && self.is_tidy() && self.is_confirmed();
+            return (self.has_year() || has_month_name)
+                && self.reading.has_day()
+                && self.is_tidy()
+                && self.is_confirmed();
         }
         if self.is_confirmed() {
             return true;
         }
 
-        let has_month_name = self.stamps.iter().all(|stamp| stamp.has_month_name);
         let is_separated = self.stamps.iter().all(|stamp| stamp.fields.len() > 1);
         let is_year_and_month = self.reading.date == [Unit::Year, Unit::Month] && is_separated && self.is_tidy();
         if has_month_name || is_year_and_month {

@@ -25,6 +25,8 @@ pub struct DatedBackup {
     pub has_dated_path: bool,
     /// The level in the name.
     pub level: Option<Level>,
+    /// Whether that level follows the date in the file name.
+    pub has_level_after_date: bool,
 }
 
 /// Returns the backups, oldest first, and whether their times are only those of a copy.
@@ -86,6 +88,7 @@ pub(super) fn oldest_first(
             sequence,
             has_dated_path: candidate.stamp.is_some(),
             level: candidate.level(),
+            has_level_after_date: candidate.has_level_after_date(),
         }
     };
     let backups: Vec<DatedBackup> = members.iter().map(date).collect();

@@ -69,6 +69,12 @@ impl<'a> Candidate<'a> {
             .find_map(|(_, field)| if let FieldKind::Level(level) = field.kind { Some(level) } else { None })
     }
 
+    /// Names say first what was backed up, so a level after the date cannot be a part of that, as it is in `acme-inc`.
+    pub(super) fn has_level_after_date(&self) -> bool {
+        let mut levels = self.slots.iter().filter(|(slot, _)| slot.role == Role::Level);
+        self.has_dated_name && levels.any(|(_, field)| Some(field.start) > self.date_start)
+    }
+
     fn tier(&self) -> Option<&'a str> {
         self.slots.iter().rfind(|(slot, _)| slot.role == Role::Tier).map(|(_, field)| field.text)
     }

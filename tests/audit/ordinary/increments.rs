@@ -46,6 +46,7 @@ fn a_chain_restores_its_source_and_needs_every_link() {
         ("pack 0 $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m --posix -V $(ls b | tail -1)", ""),
         ("pack 0 www-$(on 0).tgz site", "newer $n www-$(on $n).tgz $m", "--incremental 'www-*'"),
         ("pack 0 base-$(on 0).tgz site", "listed $n changes-$(on $n).tgz $m", "--incremental 'base-*'"),
+        ("pack 0 www.0.$(on 0).tgz site", "newer $n www.$n.$(on $n).tgz $m -V \"level $n\"", ""),
         ("pack 0 all.1.tgz site", "listed $n all.$((n == 3 ? 11 : 100 + n)).tgz $m", "--incremental 'all.*'"),
     ] {
         let shell = site();
@@ -60,8 +61,8 @@ fn a_chain_restores_its_source_and_needs_every_link() {
         for link in [1, 3] {
             shell.ok(&format!("mkdir away; mv b/$(ls -tr b | sed -n {link}p) away"));
             assert_ne!(exit_code(&shell, 4, &options), 0, "{increment} without link {link}");
-            if link == 1 && !option.contains("base") {
-                assert_ne!(exit_code(&shell, 4, option), 0, "{increment} without its full backup and its results");
+            if link == 3 || !option.contains("base") {
+                assert_ne!(exit_code(&shell, 4, option), 0, "{increment} without link {link} and its results");
             }
             shell.ok("mv away/* b; rmdir away");
         }
@@ -120,4 +121,34 @@ fn full_backups_are_not_taken_for_increments() {
         shell.ok(&format!("{JOB} for n in 1 2 3; do {job}; done; rm b/*$(on 1)*"));
         assert_restores(&shell, 3, "");
     }
+}
+
+#[test]
+fn a_label_is_no_data() {
+    let shell = Shell::new("mkdir empty; tar -V monday -cf label.tar -T /dev/null; tar -V monday -cf tree.tar empty");
+    for archive in ["label.tar", "tree.tar"] {
+        assert_eq!(shell.run(&format!("veritar verify --allow-unknown {archive}")).0, 1, "{archive}");
+    }
+}
+
+#[test]
+fn numbered_levels_keep_their_option_and_show_lost_settings() {
+    let shell = site();
+    shell.ok("echo secret > site/.env; touch -d 2019-06-01 site/.env");
+    let job = "name=www-$((n % 3))-$(on $n).tgz; work $n
+        if ((n % 3)); then listed $n $name $((n - 1)); else pack $n $name site; fi";
+    let option = "--incremental 'www-*-*'";
+    for day in 0..6 {
+        shell.ok(&format!("{JOB} n={day}; {job}"));
+        assert_restores(&shell, day, option);
+    }
+    shell.ok(&format!("{JOB} rm site/.env; n=6; {job}"));
+    assert!(shell.ok(&command(6, &format!("{option} --quiet"))).contains("site/.env"));
+}
+
+#[test]
+fn a_monthly_full_backup_need_not_be_recent() {
+    let shell = site();
+    shell.ok(&format!("{JOB} pack 0 www-01Mar.tgz site; pack 1 www-Mon.tgz site; work 2; newer 2 www-Tue.tgz 1"));
+    assert_eq!(shell.ok(&command(2, "--incremental 'www-*' --quiet")), "");
 }

@@ -139,7 +139,8 @@ fn a_link_in_place_of_the_data_is_named() {
     let job = "tar -c site | save $n site-$(on $n).tar";
     let shell = after("mkdir site; seq 90 > site/readme; ln -s readme site/index");
     assert_eq!(mail(&shell, 0, job, ""), SILENCE);
-    assert!(mail(&shell, 0, &format!("ln -s /mnt/photos site/data; {job}"), "").1.contains("/mnt/photos"));
+    let (_, text) = mail(&shell, 0, &format!("ln -s /mnt/photos site/data; {job}"), "");
+    assert!(text.contains("audit/only-links") && text.contains("/mnt/photos"), "{text}");
     assert_eq!(mail(&shell, 0, &format!("{SITE}; {job}"), ""), SILENCE);
 }
 

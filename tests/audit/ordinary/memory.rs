@@ -159,13 +159,13 @@ fn a_collapsed_size_is_not_forgotten() {
 }
 
 #[test]
-fn the_history_follows_a_directory_but_not_a_copy() {
+fn the_history_follows_a_directory_but_not_an_equal_backup() {
     let shell = site();
     for day in 0..2 {
         shell.ok(&format!("{JOB} pack {day} b/site.tgz; rm -f site/crm.sql"));
         audit(&shell, day, "b --results r");
     }
-    for (change, exit) in [("cp -a b new", 0), ("ln -s b new", 1), ("mv b new", 1)] {
+    for (change, exit) in [("cp -r b new; touch -d 2020-01-02 new/*", 0), ("ln -s b new", 1), ("mv b new", 1)] {
         shell.ok(&format!("rm -rf new copy; cp -a r copy; {change}"));
         assert_eq!(audit(&shell, 1, "new --results copy").0, exit, "{change}");
     }

@@ -231,7 +231,6 @@ fn bbolt_of_another_program_passes() {
 
 #[test]
 fn a_script_that_ends_with_its_own_name_is_no_failed_backup() {
-    let shell =
-        support::shell::Shell::new("printf '#!/bin/sh\\n/usr/sbin/dbbackup\\n' > dbbackup; tar -cf a.tar dbbackup");
+    let shell = Shell::new("printf '#!/bin/sh\\n/usr/sbin/dbbackup\\n' > dbbackup; tar -cf a.tar dbbackup");
     shell.ok("veritar verify --rules none --fail-on warning a.tar");
 }

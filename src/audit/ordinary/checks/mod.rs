@@ -168,7 +168,7 @@ impl<'a> Checks<'a> {
             name: &group.name,
             has_times_of_copy: group.has_times_of_copy,
             stated_max_age: options.max_age.filter(|_| !group.follows_own_schedule),
-            gaps: chain_gaps::find(backups, records),
+            gaps: chain_gaps::find(backups, records, options.series.has_history),
             backups,
             schedule,
             records,
@@ -285,7 +285,10 @@ impl<'a> Checks<'a> {
                 fix: problem.fix.clone(),
                 ..finding(&code::AUDIT_NEWEST_UNCHECKED, format!("{subject} could not be checked: {}", problem.reason))
             },
-            Condition::Intact => finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} was deleted")),
+            Condition::Intact => Finding {
+                fix: Some("Put that archive back, or make a full backup.".to_owned()),
+                ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} was deleted"))
+            },
         })
     }
 
@@ -307,7 +310,7 @@ impl<'a> Checks<'a> {
             }
             let is_accepted =
                 self.options.severities.get(&code::AUDIT_CHAIN_GAP).is_some_and(|set| set < Severity::Error);
-            if !is_accepted && self.gaps.get(&position).is_some_and(|gap| gap.is_certain) {
+            if !is_accepted && self.gaps.get(&position).is_some_and(|gap| gap.is_error) {
                 return Err(BrokenChain::Gap(position));
             }
         }
@@ -430,9 +433,8 @@ impl<'a> Checks<'a> {
     }
 
     fn report_links(&mut self, newest: &Backup, record: &ArchiveRecord) {
-        for (link, target) in record.profile().iter().filter(|_| !newest.is_incremental).flat_map(|own| &own.bare_links)
-        {
-            let (link, target) = (escaped_short(link.as_bytes()), escaped_short(target.as_bytes()));
+        for link in record.profile().iter().filter(|_| !newest.is_incremental).flat_map(|own| &own.bare_links) {
+            let (link, target) = (escaped_short(link.path.as_bytes()), escaped_short(link.target.as_bytes()));
             let message = format!("{} has hardly any files, and {link} is only a link to {target}", newest.name());
             self.add(finding(&code::AUDIT_ONLY_LINKS, message));
         }

@@ -69,10 +69,19 @@ pub struct EssentialFile {
     pub path: Option<String>,
     /// The size and the modification time, unless the archive only lists the file.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub version: Option<(u64, i64)>,
+    pub version: Option<FileVersion>,
     /// A hash of the letters in its name.
     letters: u32,
     reason: EssentialReason,
+}
+
+/// What a file keeps when it is moved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FileVersion {
+    /// The size.
+    pub bytes: u64,
+    /// The modification time, in seconds since 1970.
+    pub(super) modified: i64,
 }
 
 /// Why a file is essential.
@@ -103,7 +112,7 @@ impl Essentials {
         Self { watched: paths.iter().map(|path| HashedPath::of(path.as_bytes())).collect(), ..Self::default() }
     }
 
-    pub(super) fn add(&mut self, path: String, version: Option<(u64, i64)>, reason: EssentialReason) {
+    pub(super) fn add(&mut self, path: String, version: Option<FileVersion>, reason: EssentialReason) {
         let hashed = HashedPath::of(path.as_bytes());
         if !self.watched.contains(&hashed) && (reason == EssentialReason::Watched || !self.has_room_for(&hashed)) {
             return;

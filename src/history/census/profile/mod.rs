@@ -13,7 +13,7 @@ mod taker;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use essentials::{EssentialFile, Essentials, HashedPath};
+pub use essentials::{EssentialFile, Essentials, FileVersion, HashedPath};
 pub use sample::{Overlap, Sample, SampledFile};
 pub use taker::ProfileTaker;
 
@@ -31,12 +31,15 @@ pub struct Profile {
     /// The volume label of a tar, if it is the name of an archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
+    /// Whether the volume label begins with a level, such as `level 2` or `incremental`.
+    #[serde(rename = "incremental_label", skip_serializing_if = "std::ops::Not::not")]
+    pub has_incremental_label: bool,
     /// The directories that are nearest to the top.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub directories: Vec<ProfileDirectory>,
-    /// The first links that point out of the archive, each with its target, if the archive has hardly any files.
+    /// The first links that point out of the archive, if the archive has hardly any files.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub bare_links: Vec<(String, String)>,
+    pub bare_links: Vec<ProfileLink>,
     /// The private keys, the settings and the watched files.
     pub essentials: Essentials,
 }
@@ -51,6 +54,15 @@ pub struct ProfileDirectory {
     /// Whether no member inside it follows.
     #[serde(default, rename = "empty", skip_serializing_if = "std::ops::Not::not")]
     pub is_empty: bool,
+}
+
+/// A symbolic link.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ProfileLink {
+    /// The path of the member.
+    pub path: String,
+    /// The path that it points to.
+    pub target: String,
 }
 
 impl Profile {

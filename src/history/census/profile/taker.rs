@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use veritar_archive::FileName;
-use veritar_core::{Entry, EntryKind, base_name, base_name_str, known_size, normalized, parent_path};
+use veritar_core::{Entry, EntryKind, base_name, base_name_str, clipped_path, known_size, normalized, parent_path};
 
 use super::essentials::{EssentialReason, Essentials, has_essential_name, has_foreign_files};
-use super::{Profile, ProfileDirectory, SampledFile, hash};
+use super::{FileVersion, Profile, ProfileDirectory, ProfileLink, SampledFile, hash};
 use crate::census::names::stable_name;
 use crate::census::place::{Place, joined, stable_path};
 use crate::census::roles::is_volatile_file;
 use crate::census::selection::MAX_NAME_BYTES;
+use crate::fields::{FieldKind, Level, SplitPath};
 
 const MAX_DIRECTORIES: usize = 24;
 
@@ -35,7 +36,7 @@ pub struct ProfileTaker {
     /// The last components of the watched paths.
     watched_names: Vec<String>,
     /// The size and the time of the current file.
-    version: Option<(u64, i64)>,
+    version: Option<FileVersion>,
     directories: BTreeMap<DirectoryKey, ProfileDirectory>,
     /// Present if the previous member was a directory.
     open_directory: Option<DirectoryKey>,
@@ -77,13 +78,18 @@ impl ProfileTaker {
 
     /// Says that the current file has a private key.
     pub fn add_key(&mut self, path: &[u8]) {
-        if self.version.is_some_and(|(bytes, _)| bytes <= MAX_KEY_BYTES) && self.has_own_files() {
+        if self.version.is_some_and(|version| version.bytes <= MAX_KEY_BYTES) && self.has_own_files() {
             self.add_essential(base_name(&normalized(path)), self.version, EssentialReason::Content);
         }
     }
 
     /// Adds the volume label of a tar.
     pub fn set_label(&mut self, label: &[u8]) {
+        let start = String::from_utf8_lossy(clipped_path(label)).to_lowercase().replacen("level ", "level", 1);
+        let first_field = SplitPath::all_fields(&start).into_iter().find(|field| field.start == 0);
+        self.profile.has_incremental_label =
+            first_field.is_some_and(|field| field.kind == FieldKind::Level(Level::Incremental));
+
         let name = base_name(label);
         let names_archive = name.len() <= MAX_NAME_BYTES && FileName::new(name).promise().is_backup();
         self.profile.label = names_archive.then(|| String::from_utf8_lossy(name).into_owned());
@@ -112,7 +118,7 @@ impl ProfileTaker {
 
     fn add_file(&mut self, path: &[u8], entry: &Entry<'_>) {
         let (bytes, modified) = (known_size(entry.size).unwrap_or_default(), entry.mtime.seconds);
-        self.version = Some((bytes, modified));
+        self.version = Some(FileVersion { bytes, modified });
         self.move_to(parent_path(path));
         if entry.size > 0 {
             self.add_if_essential(path, self.version);
@@ -130,7 +136,7 @@ impl ProfileTaker {
         }
     }
 
-    fn add_if_essential(&mut self, path: &[u8], version: Option<(u64, i64)>) {
+    fn add_if_essential(&mut self, path: &[u8], version: Option<FileVersion>) {
         let name = base_name(path);
         let is_named_so = has_essential_name(name);
         let may_be_watched =
@@ -151,7 +157,7 @@ impl ProfileTaker {
         !self.place.innermost().is_volatile() && !has_foreign_files(self.place.name())
     }
 
-    fn add_essential(&mut self, name: &[u8], version: Option<(u64, i64)>, reason: EssentialReason) {
+    fn add_essential(&mut self, name: &[u8], version: Option<FileVersion>, reason: EssentialReason) {
         let path = joined(self.place.name(), &String::from_utf8_lossy(name));
         if path.len() <= MAX_NAME_BYTES {
             self.profile.essentials.add(stable_path(path.as_bytes()), version, reason);
@@ -161,13 +167,13 @@ impl ProfileTaker {
     fn add_link(&mut self, path: &[u8], target: &[u8]) {
         if self.profile.bare_links.len() < MAX_LINKS && path.len().max(target.len()) <= MAX_NAME_BYTES {
             let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-            self.profile.bare_links.push((text(path), text(target)));
+            self.profile.bare_links.push(ProfileLink { path: text(path), target: text(target) });
         }
     }
 
     /// Returns the profile.
     pub fn finish(mut self) -> Profile {
-        self.profile.bare_links.retain(|(path, target)| {
+        self.profile.bare_links.retain(|ProfileLink { path, target }| {
             let has_files = |target: String| self.first_files.iter().any(|file| is_within(file, target.as_bytes()));
             self.first_files.len() <= FEW_FILES && !resolved(path, target).is_some_and(has_files)
         });
