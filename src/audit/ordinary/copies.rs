@@ -112,9 +112,9 @@ pub(super) fn exempt_occasional(groups: &mut [Group<'_>], options: &AuditOptions
 
     for group in overdue.into_iter().filter(|group| group.is_dated() && !group.is_declared) {
         let interval = group.shortest_interval();
-        let Some(own) = Source::of(group).filter(|_| interval.is_none_or(|interval| interval > max_age)) else {
-            continue;
-        };
+        // Without a history, a single archive may be the last one of a stopped job that keeps no more.
+        let is_occasional = interval.map_or(options.series.has_history, |interval| interval > max_age);
+        let Some(own) = Source::of(group).filter(|_| is_occasional) else { continue };
         // A single copy may be all that a stopped mirror has.
         let is_repeated_copy = |other: &Source<'_>| interval.is_some() && own.is_copy_from(other);
         group.follows_own_schedule = sources.iter().any(|other| own.is_variant_of(other) || is_repeated_copy(other));

@@ -150,5 +150,6 @@ fn numbered_levels_keep_their_option_and_show_lost_settings() {
 fn a_monthly_full_backup_need_not_be_recent() {
     let shell = site();
     shell.ok(&format!("{JOB} pack 0 www-01Mar.tgz site; pack 1 www-Mon.tgz site; work 2; newer 2 www-Tue.tgz 1"));
-    assert_eq!(shell.ok(&command(2, "--incremental 'www-*' --quiet")), "");
+    assert_eq!(shell.ok(&command(2, "--incremental 'www-*' --results r --quiet")), "");
+    assert_eq!(exit_code(&shell, 2, "--incremental 'www-*'"), 1);
 }
