@@ -42,8 +42,8 @@ TODAY = TARGET / "debug/veritar"
 # The released versions do not have `object-store` by default.
 CARGO = ["--locked", "--features", "object-store"]
 # These modules of the released tests are not run. `schema` compares the program with the library of the same version,
-# and the others only check text.
-NOT_RUN = {"docs", "html", "schema"}
+# `gallery` verifies this machine's files with that library, and the others only check text.
+NOT_RUN = {"docs", "gallery", "html", "schema"}
 # This test edits whichever name the results directory lists first, which can now be a subdirectory.
 NOT_RUN.add("unchanged_archives_are_not_read_again")
 # Many tests spend their time waiting for other programs.
