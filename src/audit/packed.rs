@@ -21,7 +21,9 @@ use veritar_history::{Census, Essentials, Facts};
 
 use crate::assessment::Audit;
 use crate::ordinary::Series;
+use crate::part::PartKind;
 use crate::readiness::MAX_REPEATED;
+use crate::record::without_secret_names;
 
 /// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.
@@ -97,7 +99,7 @@ impl PackedRecords {
             time_in_path: summary.time_in_path,
             is_deleted: summary.is_deleted,
             reused_path: summary.reused_path.clone(),
-            ..self.unpack(self.listed.get(index).ok_or(io::ErrorKind::NotFound)?)?
+            ..without_secret_names(self.unpack(self.listed.get(index).ok_or(io::ErrorKind::NotFound)?)?)
         })
     }
 
@@ -178,8 +180,14 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
+    // Only the backups of a series are compared by their digests and files.
+    let is_of_cluster = record.rules.iter().any(|rules| PartKind::of_product(&rules.product).is_some());
+    if is_of_cluster {
+        (record.digests, record.content) = (BTreeMap::new(), None);
+    }
     if let Some(facts) = &mut record.facts {
         facts.census = None;
+        facts.profile.take_if(|_| is_of_cluster);
         facts.profile.iter_mut().for_each(|profile| profile.essentials = Essentials::default());
     }
     let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });

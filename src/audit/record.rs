@@ -111,3 +111,13 @@ pub fn add_times(records: &mut [ArchiveRecord], options: &AuditOptions) {
         }
     }
 }
+
+/// Removes the names of single files from the record of an encrypted archive. Its encrypted list of members has them.
+pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
+    if record.packaging().is_encrypted()
+        && let Some(profile) = record.facts.as_mut().and_then(|facts| facts.profile.as_mut())
+    {
+        profile.essentials.forget_names();
+    }
+    record
+}

@@ -39,7 +39,7 @@ use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
 
 use crate::error::AuditError;
-use crate::record::AuditedArchive as _;
+use crate::record::{AuditedArchive as _, without_secret_names};
 use history::{History, Identity, Sighting};
 use storage::{FirstError, Presence, ResultStorage};
 
@@ -510,16 +510,6 @@ impl ResultEntry {
         };
         Some(ArchiveRecord { source: archive.name(), verified: Some(self.time), ..report })
     }
-}
-
-/// Removes the names of single files from the record of an encrypted archive. Its encrypted list of members has them.
-fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
-    if record.packaging().is_encrypted()
-        && let Some(profile) = record.facts.as_mut().and_then(|facts| facts.profile.as_mut())
-    {
-        profile.essentials.forget_names();
-    }
-    record
 }
 
 /// Returns the record for an archive that has no verdict.
