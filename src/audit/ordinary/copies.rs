@@ -10,7 +10,7 @@ use veritar_history::{Profile, date_in, words_of};
 use super::grouping::Group;
 use crate::options::AuditOptions;
 
-/// Is equal for two files with the same bytes.
+/// A value that is equal for two files with the same bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FileIdentity<'a> {
     Digest(&'a str),
@@ -121,7 +121,7 @@ pub(super) fn exempt_occasional(groups: &mut [Group<'_>], options: &AuditOptions
     }
 }
 
-/// What the names and the newest archive of a series say about the thing that it backs up.
+/// Describes the source of a series by its names and its archives.
 struct Source<'a> {
     directories: Vec<&'a str>,
     words: BTreeSet<String>,

@@ -23,7 +23,7 @@ const MIN_CHANGES: usize = 3;
 /// Older runs are not examined, so the warning ends at last.
 const MAX_RUNS: usize = 60;
 
-/// Of runs that are closer than this, only the later one counts.
+/// If two runs are closer than this, only the later one counts.
 const MIN_INTERVAL: SignedDuration = SignedDuration::from_hours(22);
 
 /// An aspect of a backup that can stay the same.

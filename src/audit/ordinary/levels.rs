@@ -90,11 +90,12 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
         let (record, content) = (member.file.record(), Content::of(member));
         let name = base_name_str(member.file.path());
 
-        // Next to a receipt, a word that all names have is a part of the job's name.
-        let is_named_so = member.dated.level == Some(Level::Incremental) && member.file.describe().receipt.is_none();
+        // A receipt would state a level, so it overrules a word that all names have, and a guess from the content.
+        let has_receipt = member.file.describe().receipt.is_some();
+        let is_named_so = member.dated.level == Some(Level::Incremental) && !has_receipt;
         let is_labelled_so =
             content.is_some_and(|own| own.profile.has_incremental_label) || labelled_base(member, earlier).is_some();
-        let has_own_sign = is_named_so || is_labelled_so || has_only_changes;
+        let has_own_sign = is_named_so || is_labelled_so || (has_only_changes && !has_receipt);
         let shows_all_files = |content: Content<'_>| match last_full {
             None if is_named_so && member.dated.has_level_after_date => false,
             Some(full) => content.repeats(full),

@@ -75,7 +75,7 @@ pub struct EssentialFile {
     reason: EssentialReason,
 }
 
-/// What a file keeps when it is moved.
+/// The properties that a file keeps when it is moved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileVersion {
     /// The size.
