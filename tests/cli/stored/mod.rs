@@ -34,6 +34,7 @@ fn answers(errors: &str) -> usize {
 fn an_audit_leaves_the_answers_to_all_questions() {
     let shell = Shell::new(&format!("{SHELF}; veritar audit b --results r --at 2030-01-03 -q"));
     let digest = shell.ok("sha256sum site/data | cut -c -12");
+    let now = shell.ok("date -u +%FT%TZ");
     for (command, stored) in [
         ("find app.yml b", 3),
         ("find APP b", 3),
@@ -42,7 +43,7 @@ fn an_audit_leaves_the_answers_to_all_questions() {
         ("list b --format csv --hash sha256", 3),
         ("list b/site-2030-01-01.tar.gz --only etc --format json", 1),
         ("diff b/site-2030-01-02.tar.gz b/site-2030-01-03.tar.gz", 2),
-        ("diff b/site-2030-01-01.tar.gz site --since now", 1),
+        (&format!("diff b/site-2030-01-01.tar.gz site --since {}", now.trim()), 1),
         // These need the content.
         ("find --content other b", 0),
         ("list b --hash md5", 0),
