@@ -21,7 +21,7 @@
 //! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
 //! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
 //! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
-//! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set or a series. |
+//! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
 //! # Example
@@ -83,7 +83,7 @@ pub use details::{Details, ReceiveFile};
 pub use error::AuditError;
 pub use freshness::Freshness;
 pub use options::{AuditOptions, SeriesOptions, SkippedFile};
-pub use ordinary::{COMPARED_BACKUPS, Series, SeriesAudit, dispensable_records, include_failed_backups};
+pub use ordinary::{COMPARED_BACKUPS, NewestChain, Series, SeriesAudit, dispensable_records, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::{PartKind, is_named_like_cluster_backup};
 pub use readiness::Readiness;
@@ -100,3 +100,4 @@ pub use restore::{ClusterRestore, DtrPorts, PlannedRestoreStep, RestoreTarget};
 pub use results::{
     Catalog, CatalogEntry, GoneBackups, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start,
 };
+pub use veritar_steps::UserOptions;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use veritar_history::{Grouping, ItemChoices};
 use veritar_io::ArchivePath;
+use veritar_steps::UserOptions;
 use veritar_verify::SeverityOverrides;
 
 use crate::part::PartKind;
@@ -96,8 +97,8 @@ pub struct SeriesOptions {
     pub excluded: Vec<SkippedFile>,
     /// The names of the deleted and the rejected archives whose series the user has ended.
     pub ended: BTreeSet<String>,
-    /// The options with which the restore steps decrypt archives. If this is empty, veritar asks for the passphrase.
-    pub secret_options: String,
+    /// The options that the restore steps repeat.
+    pub repeated: UserOptions,
 }
 
 /// A file that was not verified, because `veritar backup` has rejected it or because it does not look like a backup.

@@ -203,13 +203,15 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
     };
     let mut layers: Vec<Layer> = record.layers.into_iter().map(only_compression).collect();
     layers.shrink_to_fit();
+    // These decide the order in which the series are restored.
+    record.databases.retain(|database| database.has_accounts() || database.replica.is_some());
+    record.databases.shrink_to_fit();
     ArchiveRecord {
         facts,
         findings,
         rules,
         compared: Vec::new(),
         layers,
-        databases: Vec::new(),
         secrets: None,
         relaxed: Vec::new(),
         coverage: Vec::new(),

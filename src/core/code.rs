@@ -1238,6 +1238,10 @@ codes! {
         "dump lacks a required database",
         "The dump is not truncated, but the required database is not in it. The dump contains only roles (user accounts) or other databases.",
         "Run `pg_dumpall` without `--globals-only` or `--exclude-database`, and check that it connects to the right server.";
+    SQL_OVERWRITTEN = "sql/overwritten-table", Error, Fail,
+        "a later dump in the file replaces a table of an earlier one",
+        "The file contains several dumps that go into the same database, and two of them have the same table. A restore either stops there, or drops the rows of the earlier dump.",
+        "Write each dump to a file of its own, or use `mysqldump --databases` or `pg_dump --create`. To restore this file, split it where the later dump begins. If only the last dump matters, add `--severity sql/overwritten-table=warning`.";
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
         "Dump programs normally end a dump with a special line. This dump lacks that line, so veritar cannot tell whether the dump is truncated. The line is also missing if the dump was made with an option such as `--compact`, or by a program that veritar does not know.",

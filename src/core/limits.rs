@@ -94,7 +94,8 @@ const GIB: u64 = 1 << 30;
 limits! {
     /// Maximum total size of the extension headers of one member. These headers hold what does not fit in a normal tar
     /// header, such as pax records and GNU long names. For comparison, Go's tar reader allows 1 MiB for each header,
-    /// and the Rust library tar-core allows 1 MiB in total.
+    /// and the Rust library tar-core allows 1 MiB in total. A pax header of an incremental archive lists a whole
+    /// directory, and may be 32 times as large.
     extension_bytes: "extension-bytes" = MIB;
     /// Maximum number of extension headers of one member. The Rust library tar-core has the same limit.
     extension_headers: "extension-headers" = 16;

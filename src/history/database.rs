@@ -25,12 +25,30 @@ pub struct Database {
     /// Whether the dump or database is known to have no tables, or no rows in any table.
     #[serde(default, rename = "empty", skip_serializing_if = "std::ops::Not::not")]
     pub is_empty: bool,
+    /// Present for the snapshot of one member of an etcd cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica: Option<Replica>,
+}
+
+/// The place of a snapshot among those of a cluster whose servers all have the same data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Replica {
+    /// A checksum of the IDs of all servers of the cluster.
+    pub membership: String,
+    /// The number of the last change in the snapshot.
+    pub revision: u64,
 }
 
 impl Database {
     /// Returns the name that `veritar extract` gives a single file: `shop.sql` for `shop.sql.gz.gpg`.
     pub fn extracted_name(path: &str) -> String {
         String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
+    }
+
+    /// Whether the dump has the accounts of its server. It needs a server without data, so it is restored first.
+    pub fn has_accounts(&self) -> bool {
+        let is_system_database = self.kind == DatabaseKind::Mysql && self.name.as_deref() == Some("mysql");
+        self.kind == DatabaseKind::PostgresServer || is_system_database
     }
 
     /// A report lists at most this many members of each kind that have data, and as many empty ones.

@@ -14,6 +14,7 @@ use serde_json::Value;
 use veritar_core::{Limits, code};
 use veritar_history::document::Restored;
 use veritar_probe::{ProbeInput, ProbeSettings, find_probe};
+use veritar_steps::Command;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::work_dir::WorkDir;
@@ -25,13 +26,13 @@ pub(super) const SNAPSHOT: &str = "snapshot.db";
 const TIMEOUT: Duration = Duration::from_mins(30);
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Restores the snapshot in the directory `$1` with the program `$2`, starts etcd, and queries its revision and key
+/// Restores the snapshot in the directory `$1` with the commands `$2`, starts etcd, and queries its revision and key
 /// count. The script creates the files `restored` and `served` to signal its progress.
 const SCRIPT: &str = r#"
 set -eu
 cd "$1"
 export ETCDCTL_API=3
-"$2" snapshot restore snapshot.db --data-dir etcd
+eval "$2"
 : >restored
 etcd --data-dir etcd &
 until etcdctl endpoint status -w json >status; do
@@ -120,13 +121,13 @@ fn read_figures(path: &Path, limits: &Limits) -> Result<Figures, Failure> {
 
 /// Runs [`SCRIPT`] in a sandbox, and compares what etcd reports with the `expected` figures.
 fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut Rehearsal) -> Result<(), Failure> {
-    // `etcdutl` is preferred, because `etcdctl` cannot restore a snapshot since etcd 3.6.
-    let restorer = if find_program("etcdutl").is_some() { "etcdutl" } else { "etcdctl" };
+    let restore =
+        Command::RestoreEtcd { snapshot: SNAPSHOT.to_owned(), directory: "etcd".to_owned() }.lines().join("\n");
     let tools = ["etcd", "etcdctl", "etcdutl", "sleep"].map(|name| Some((name, find_program(name)?)));
     let tools: Vec<_> = tools.into_iter().flatten().collect();
     let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());
     // After the script come its `$0`, `$1` and `$2`.
-    let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "etcd".into(), work.path().into(), restorer.into()];
+    let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "etcd".into(), work.path().into(), restore.into()];
     let sandbox = Sandbox::start(work, &shell, &arguments, &tools).map_err(not_possible)?;
 
     let wait_for = |name: &str| {

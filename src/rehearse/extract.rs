@@ -3,7 +3,7 @@
 //! Only directories, regular files and hard links to those files are written, and only the owner can access them. Any
 //! other member is an error, because products do not write them. After an error, the directory is removed.
 //!
-//! [`extract_files`] is for backups of ordinary files, in which links and special files are normal.
+//! [`extract_files`] is for dumps among ordinary files, where links and special files are normal.
 //!
 //! [`decode_archive`] writes the whole tar to one file instead, with the same limits on bytes and disk space.
 

@@ -11,8 +11,9 @@
 //! `registry` (including Docker Trusted Registry, DTR). The *engine* is the server program that reads the restored
 //! data. It has no network access and runs none of the restored workload.
 //!
-//! `content` handles all other backups. It extracts their files, and passes dumps and databases to `postgres`, `mysql`
-//! and `sqlite`. These run their programs in a `confinement`, which unlike the `sandbox` of the others needs no root.
+//! `content` handles all other backups. It runs the commands that the crate `steps` has planned, and passes dumps and
+//! databases to `postgres`, `mysql` and `sqlite`. These run their programs in a `confinement`, which unlike the
+//! `sandbox` of the others needs no root.
 //!
 //! [`rehearse_all`] and [`write_restore_script`] derive their statements from the same `plan`.
 
@@ -47,16 +48,17 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, SecretProvider, counted, escaped_path};
-use veritar_history::document::{Overall, Prerequisite, Restored, RestoredDatabase, RestoredTable};
-use veritar_verify::{Archive, Digests, PathFilter, ReadOptions, Verdict, Verification};
+use veritar_core::{Finding, Location, SecretProvider, counted, escaped_path, escaped_short};
+use veritar_history::document::{ArchiveRecord, Overall, Prerequisite, Restored, RestoredDatabase, RestoredTable};
+use veritar_io::ArchivePath;
+use veritar_steps::UserOptions;
+use veritar_verify::{Archive, Digests, PathFilter, ReadOptions, Verdict, Verification, VerifyOptions};
 
 use extract::{Select, decode_archive};
 
 pub use report::RehearsalRun;
 pub use script::write_restore_script;
 pub use sequence::rehearse_all;
-pub use source::open_directory;
 pub use work_dir::WorkDir;
 
 // Only the tests use these.
@@ -78,7 +80,11 @@ pub struct RehearsalOptions {
     pub read: ReadOptions,
     /// The members that are restored if they are dumps or databases.
     pub checked_content: PathFilter,
-    /// The recovery time after which the restore of a dump is stopped.
+    /// The user's options that the restore steps repeat.
+    pub repeated: UserOptions,
+    /// The options with which `veritar restore-script` verifies a dump by default.
+    pub dump_verification: VerifyOptions,
+    /// The recovery time after which the restore of files and dumps is stopped.
     pub max_duration: Option<Duration>,
     /// Cancels the rehearsal when it is set.
     pub stop: Arc<AtomicBool>,
@@ -235,6 +241,14 @@ impl Rehearsal {
         }
     }
 
+    /// Reports a `table` whose rows a later part of the dump drops, unless the user accepts that.
+    fn check_overwritten(&mut self, table: Option<&[u8]>, options: &RehearsalOptions) {
+        if let Some(table) = table.filter(|_| !options.repeated.lowered.contains(&&code::SQL_OVERWRITTEN)) {
+            let message = format!("the dump loads rows into {}, and then replaces that table", escaped_short(table));
+            self.add(&code::SQL_OVERWRITTEN, message);
+        }
+    }
+
     fn leave_out(&mut self, what: &str) {
         if self.left_out.iter().all(|known| known != what) {
             self.left_out.push(what.to_owned());
@@ -298,11 +312,31 @@ pub struct VerifiedArchive<'a> {
     pub outcome: &'a Verification,
     /// How long the verification took.
     pub duration: Duration,
-    /// Opens the archive again.
-    pub open: &'a dyn Fn() -> Archive,
+    /// Where the archive can be read again.
+    pub path: &'a ArchivePath,
+}
+
+/// An archive to restore, with those that it builds on.
+pub struct VerifiedBackup<'a> {
+    /// The archive that the report is about.
+    pub newest: VerifiedArchive<'a>,
+    /// The full backup and the increments before `newest`, oldest first.
+    pub earlier: Vec<VerifiedArchive<'a>>,
+    /// The records of all these archives, oldest first.
+    pub records: Vec<&'a ArchiveRecord>,
+    /// The findings of an audit about the chain. An error means that it is broken.
+    pub findings: &'a [Finding],
 }
 
 impl VerifiedArchive<'_> {
+    /// Opens the archive again, or the directory that is a dump.
+    fn open(&self) -> Archive {
+        match self.path.file() {
+            Some(directory) if self.path.is_directory() => source::open_directory(directory),
+            _ => Archive::of(self.path),
+        }
+    }
+
     /// Returns the product of the first rule set that applied, or `unknown`.
     pub fn product(&self) -> &str {
         let rules = self.outcome.rules.first().filter(|_| !content::is_of_unknown_product(self.outcome));
@@ -332,7 +366,7 @@ impl RehearsalContext<'_> {
         select: impl Select,
     ) -> Result<Extracted, Failure> {
         let (read, target) = (self.read_options(), work.path().join(name));
-        let extracted = extract_archive((archive.open)(), &read, self.secrets, &target, &self.options.stop, select)?;
+        let extracted = extract_archive(archive.open(), &read, self.secrets, &target, &self.options.stop, select)?;
         check_unchanged(archive, extracted.archive)?;
         Ok(extracted)
     }
@@ -341,7 +375,7 @@ impl RehearsalContext<'_> {
     /// changed since it was verified.
     fn copy_tar(&mut self, archive: VerifiedArchive<'_>, target: &Path) -> Result<(), Failure> {
         let read = self.read_options();
-        let digests = decode_archive((archive.open)(), &read, self.secrets, target, &self.options.stop)?;
+        let digests = decode_archive(archive.open(), &read, self.secrets, target, &self.options.stop)?;
         check_unchanged(archive, digests)
     }
 
@@ -349,6 +383,14 @@ impl RehearsalContext<'_> {
     fn read_options(&self) -> ReadOptions {
         let mut read = self.options.read.clone();
         read.archive_hashes.sha256 = true;
+        read
+    }
+
+    /// Returns the options for reading an extracted member. Only the outer archive needs a signature and a digest.
+    fn member_options(&self) -> ReadOptions {
+        let mut read = self.options.read.clone();
+        read.trust.certificates = Default::default();
+        read.archive_hashes = Default::default();
         read
     }
 }
@@ -421,10 +463,8 @@ impl RehearsalOptions {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Cursor;
-
     use veritar_core::KnownSecrets;
-    use veritar_verify::{VerifyOptions, verify_with_facts};
+    use veritar_verify::verify_with_facts;
 
     use super::*;
 
@@ -446,25 +486,17 @@ mod tests {
 
     /// Verifies the tar `verified`, but then finds the tar `found` when copying it. Returns the content of the copy.
     fn copy(verified: &[u8], found: &[u8], max_bytes: usize) -> Result<Vec<u8>, Failure> {
-        let open = |tar: &[u8]| Archive::from_reader("backup.tar", Cursor::new(tar.to_vec()));
-        let mut secrets = KnownSecrets::default();
-        let outcome = verify_with_facts(open(verified), &VerifyOptions::default(), &mut secrets).unwrap();
-        let archive = VerifiedArchive { outcome: &outcome, duration: Duration::ZERO, open: &|| open(found) };
-
         let directory = tempfile::tempdir().unwrap();
+        let (file, mut secrets) = (directory.path().join("backup.tar"), KnownSecrets::default());
+        std::fs::write(&file, verified).unwrap();
+        let outcome = verify_with_facts(&*file, &VerifyOptions::default(), &mut secrets).unwrap();
+        std::fs::write(&file, found).unwrap();
+        let archive = VerifiedArchive { outcome: &outcome, duration: Duration::ZERO, path: &ArchivePath::from(&*file) };
+
         let mut read = ReadOptions::default();
         read.limits = read.limits.adjusted(|limits| limits.extracted_bytes = max_bytes as u64);
         let work_parent = directory.path().to_owned();
-        let options = RehearsalOptions {
-            is_disposable: false,
-            work_parent,
-            dockerd: Vec::new(),
-            with_ucp: true,
-            read,
-            checked_content: PathFilter::default(),
-            max_duration: None,
-            stop: Arc::default(),
-        };
+        let options = RehearsalOptions { work_parent, read, ..RehearsalOptions::default() };
 
         let target = directory.path().join("copy.tar");
         RehearsalContext { options: &options, secrets: &mut secrets }.copy_tar(archive, &target)?;

@@ -8,7 +8,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, SecretProvider};
 use veritar_history::document::DatabaseKind;
 use veritar_probe::means_no_data;
-use veritar_verify::ReadOptions;
+use veritar_verify::{ReadOptions, Verification};
 
 use crate::postgres::{self, Dump};
 use crate::source::Source;
@@ -16,6 +16,47 @@ use crate::{Failure, RehearsalContext, RehearsalOptions, VerifiedArchive, listed
 
 /// The name of the new database if neither the user nor the dump states one.
 pub(crate) const DEFAULT_DATABASE: &str = "restored";
+
+/// The formats for which there is a restore script.
+pub(crate) enum ScriptFormat {
+    PostgresDirectory,
+    PostgresCustom,
+    PostgresSql,
+    Mysql,
+}
+
+impl ScriptFormat {
+    /// Fails if the `outcome` of verifying `source` shows damage, or if it is something else.
+    pub(crate) fn of(
+        outcome: &Verification,
+        source: &Source<'_>,
+        context: &mut RehearsalContext<'_>,
+    ) -> Result<Self, Failure> {
+        // An empty database is a poor backup, but it can be restored.
+        let is_damage = |finding: &&Finding| finding.severity == Severity::Error && !means_no_data(finding.code);
+        if let Some(finding) = outcome.findings.iter().find(is_damage) {
+            return Err(Failure::Finding(
+                finding.code,
+                format!("{}; `veritar verify` has the details", finding.message),
+            ));
+        }
+
+        let has_several_files =
+            outcome.facts.other_databases.iter().any(|found| found.kind == DatabaseKind::PostgresDirectory);
+        let is_directory = Path::new(&outcome.source).is_dir();
+        let head = if has_several_files || is_directory { Vec::new() } else { source.head(context)? };
+        match SqlEngine::of_sql(&head) {
+            _ if has_several_files && is_directory => Ok(Self::PostgresDirectory),
+            _ if is_postgres_dump(&head) => Ok(Self::PostgresCustom),
+            Some(SqlEngine::Postgres) => Ok(Self::PostgresSql),
+            Some(SqlEngine::Mysql) => Ok(Self::Mysql),
+            Some(SqlEngine::Sqlite) | None => {
+                let message = "this is not a single dump of PostgreSQL or MySQL; `veritar audit` prints the steps that restore it";
+                Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()))
+            }
+        }
+    }
+}
 
 /// Writes the script for a dump of PostgreSQL, MySQL or MariaDB. `database` is the name of the new database.
 ///
@@ -29,12 +70,6 @@ pub fn write_restore_script(
     out: &mut (dyn Write + Send),
     warn: &dyn Fn(&str),
 ) -> Result<(), Failure> {
-    // An empty database is a poor backup, but it can be restored.
-    let is_damage = |finding: &&Finding| finding.severity == Severity::Error && !means_no_data(finding.code);
-    if let Some(finding) = dump.outcome.findings.iter().find(is_damage) {
-        return Err(Failure::Finding(finding.code, format!("{}; `veritar verify` has the details", finding.message)));
-    }
-
     for finding in dump.outcome.findings.iter().filter(|finding| finding.code.id == code::MANGLED_NEWLINES.id) {
         warn(&format!("{}; `veritar repair` undoes the conversion", finding.message));
     }
@@ -42,21 +77,11 @@ pub fn write_restore_script(
     let options = RehearsalOptions { read: read.clone(), ..RehearsalOptions::default() };
     let context = &mut RehearsalContext { options: &options, secrets };
     let (source, path) = (Source::Archive(dump), Path::new(&dump.outcome.source));
-    let has_several_files =
-        dump.outcome.facts.other_databases.iter().any(|found| found.kind == DatabaseKind::PostgresDirectory);
-    let head = if has_several_files { Vec::new() } else { source.head(context)? };
-    let written = match SqlEngine::of_sql(&head) {
-        _ if has_several_files && path.is_dir() => {
-            postgres::write_script(&Dump::Directory(path), database, context, out, warn)
-        }
-        _ if is_postgres_dump(&head) => postgres::write_script(&Dump::Custom(&source), database, context, out, warn),
-        Some(SqlEngine::Postgres) => postgres::write_script(&Dump::Plain(&source), database, context, out, warn),
-        Some(SqlEngine::Mysql) => mysql::write_script(&source, &head, database, context, out, warn),
-        Some(SqlEngine::Sqlite) | None => {
-            let message =
-                "this is not a single dump of PostgreSQL or MySQL; `veritar audit` prints the steps that restore it";
-            return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
-        }
+    let written = match ScriptFormat::of(dump.outcome, &source, context)? {
+        ScriptFormat::PostgresDirectory => postgres::write_script(&Dump::Directory(path), database, context, out, warn),
+        ScriptFormat::PostgresCustom => postgres::write_script(&Dump::Custom(&source), database, context, out, warn),
+        ScriptFormat::PostgresSql => postgres::write_script(&Dump::Plain(&source), database, context, out, warn),
+        ScriptFormat::Mysql => mysql::write_script(&source, database, context, out, warn),
     };
     written?.map_err(|error| {
         Failure::InputOutput(format!("the restore is incomplete, because its script could not be written: {error}"))

@@ -10,8 +10,8 @@ use veritar_verify::{Verdict, Verification};
 
 use crate::sandbox::missing_for_sandbox;
 use crate::{
-    Failure, Rehearsal, RehearsalContext, RehearsalOptions, TimedStep, VerifiedArchive, content, etcd, registry, swarm,
-    ucp,
+    Failure, Rehearsal, RehearsalContext, RehearsalOptions, TimedStep, VerifiedArchive, VerifiedBackup, content, etcd,
+    registry, swarm, ucp,
 };
 
 /// The order that the manuals prescribe for the parts of a cluster. Other archives come last.
@@ -19,33 +19,36 @@ const ORDER: [&str; 4] = ["swarm", "ucp", "dtr", "registry"];
 
 /// Rehearses the restore of the archives. An error stands for an archive that could not be verified.
 pub fn rehearse_all(
-    mut archives: Vec<Result<VerifiedArchive<'_>, Box<Rehearsal>>>,
+    mut backups: Vec<Result<VerifiedBackup<'_>, Box<Rehearsal>>>,
     options: &RehearsalOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Vec<Rehearsal> {
-    let position = |archive: &VerifiedArchive<'_>| ORDER.iter().position(|product| *product == part_of(archive));
-    archives.sort_by_key(|archive| archive.as_ref().ok().and_then(position).unwrap_or(ORDER.len()));
+    let position = |backup: &VerifiedBackup<'_>| ORDER.iter().position(|product| *product == part_of(&backup.newest));
+    backups.sort_by_key(|backup| backup.as_ref().ok().and_then(position).unwrap_or(ORDER.len()));
+    let archives = backups.iter().flatten().map(|backup| backup.newest);
     let passed: Vec<VerifiedArchive<'_>> =
-        archives.iter().flatten().filter(|archive| archive.outcome.verdict == Verdict::Pass).copied().collect();
+        archives.filter(|archive| archive.outcome.verdict == Verdict::Pass).collect();
 
     let missing_for_root_sandbox = missing_for_sandbox(&[]);
     let mut rehearsals = Vec::new();
     // Rehearsing an archive of images also restores the DTR metadata that belongs to it. That combined result replaces
     // the result of rehearsing the metadata alone.
     let mut metadata_rehearsal = None;
-    for archive in archives {
+    for backup in backups {
         if options.stop.load(Ordering::Relaxed) {
             break;
         }
-        let rehearsal = match archive {
-            Ok(archive) if archive.needs_root() && !missing_for_root_sandbox.is_empty() => {
+        let rehearsal = match backup {
+            Ok(VerifiedBackup { newest: archive, .. })
+                if archive.needs_root() && !missing_for_root_sandbox.is_empty() =>
+            {
                 let mut rehearsal = Rehearsal::new(&archive.outcome.source, "not read");
                 rehearsal.add(&code::REHEARSE_NOT_POSSIBLE, missing_for_root_sandbox.join("; "));
                 rehearsal
             }
-            Ok(archive) => {
-                let metadata = metadata_for(&archive, &passed);
-                let rehearsal = rehearse(archive, metadata, options, secrets);
+            Ok(backup) => {
+                let metadata = metadata_for(&backup.newest, &passed);
+                let rehearsal = rehearse(&backup, metadata, options, secrets);
                 if let Some(metadata) = metadata {
                     metadata_rehearsal = Some(rehearsed_with_images(metadata, &rehearsal));
                 }
@@ -85,18 +88,26 @@ fn metadata_for<'a>(images: &VerifiedArchive<'_>, archives: &[VerifiedArchive<'a
 
 /// Rehearses the restore of an archive. For the images of DTR, `metadata` must be the backup of the DTR metadata.
 fn rehearse(
-    archive: VerifiedArchive<'_>,
+    backup: &VerifiedBackup<'_>,
     metadata: Option<VerifiedArchive<'_>>,
     options: &RehearsalOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Rehearsal {
+    let archive = backup.newest;
     let (outcome, product) = (archive.outcome, archive.product());
     let mut rehearsal = Rehearsal::new(&outcome.source, product);
     rehearsal.digests = outcome.digests;
-    rehearsal.steps.push(TimedStep { name: "verify", duration: archive.duration, is_restore: false });
-    if outcome.verdict != Verdict::Pass {
+    let duration = backup.earlier.iter().chain([&archive]).map(|link| link.duration).sum();
+    rehearsal.steps.push(TimedStep { name: "verify", duration, is_restore: false });
+    rehearsal.findings = backup.findings.to_vec();
+    let is_chain_broken = rehearsal.error_count() > 0;
+    // An increment without changes does not pass alone, but the audit accepts it in its chain.
+    if outcome.verdict != Verdict::Pass && (backup.earlier.is_empty() || is_chain_broken) {
         // Restoring a damaged backup would prove nothing, even if the engine started.
         rehearsal.findings = reasons_for_verdict(outcome);
+        return rehearsal;
+    }
+    if is_chain_broken {
         return rehearsal;
     }
 
@@ -108,7 +119,7 @@ fn rehearse(
         "etcd" => etcd::rehearse(archive, &mut context, &mut rehearsal),
         "registry" => registry::rehearse(archive, metadata, &mut context, &mut rehearsal),
         "dtr" => Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES.to_owned())),
-        _ => content::rehearse(archive, &mut context, &mut rehearsal),
+        _ => content::rehearse(backup, &mut context, &mut rehearsal),
     };
     if let Err(failure) = restored {
         rehearsal.fail(failure);

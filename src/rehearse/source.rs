@@ -29,14 +29,10 @@ impl Source<'_> {
         context: &mut RehearsalContext<'_>,
         read: impl FnOnce(Archive, &ReadOptions, &mut dyn SecretProvider) -> Result<T, ExtractError>,
     ) -> Result<T, Failure> {
-        let mut options = context.read_options();
         match self {
-            Self::Archive(archive) => Ok(read((archive.open)(), &options, context.secrets)?),
+            Self::Archive(archive) => Ok(read(archive.open(), &context.read_options(), context.secrets)?),
             Self::Member(path) => {
-                // A signature and a digest are only required of the outer archive.
-                options.trust.certificates = Default::default();
-                options.archive_hashes = Default::default();
-                options.threads = 1;
+                let options = ReadOptions { threads: 1, ..context.member_options() };
                 let member = Archive::from_reader("a member", open_member(path).map_err(input_output)?);
                 Ok(read(member, &options, &mut WithoutPrompts(context.secrets))?)
             }
@@ -127,7 +123,7 @@ pub(super) fn is_regular_file(path: &Path) -> bool {
 }
 
 /// Opens a directory, such as one that `pg_dump --format directory` wrote, as if it were a tar of its files.
-pub fn open_directory(directory: &Path) -> Archive {
+pub(super) fn open_directory(directory: &Path) -> Archive {
     let name = directory.to_string_lossy();
     // If the directory cannot be packed, the tar is incomplete, and its reader reports that.
     let Ok((reader, mut writer)) = io::pipe() else { return Archive::of_folder(&name, io::empty()) };
@@ -137,7 +133,7 @@ pub fn open_directory(directory: &Path) -> Archive {
 }
 
 /// Supplies only the secrets that are already known, because an archive may hold many unrelated encrypted files.
-struct WithoutPrompts<'a>(&'a mut dyn SecretProvider);
+pub(super) struct WithoutPrompts<'a>(pub(super) &'a mut dyn SecretProvider);
 
 impl SecretProvider for WithoutPrompts<'_> {
     fn passphrases(&mut self) -> io::Result<Vec<Secret>> {

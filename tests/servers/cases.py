@@ -10,6 +10,8 @@ class Restores:
     databases: list[str]
     suffix: str = ""
     with_accounts: bool = False
+    # Whether the account that runs the steps stays as it is, because further steps need its password.
+    keeps_admin: bool = False
 
 
 @dataclass
@@ -56,6 +58,7 @@ def copy_case(name, fixtures, dump, database="shop"):
 def postgres_cases(version):
     both = ["shop", "notes"]
     whole_server = Restores(both, with_accounts=True)
+    roles_and_copies = Restores(both, "_restored", with_accounts=True, keeps_admin=True)
     shop_exists = Stops(r"database .*exists")
     server_is_used = Stops(r"new server|server without|empty server")
     create = "pg_dump --create --clean shop > shop.sql"
@@ -86,7 +89,7 @@ def postgres_cases(version):
         # These dumps replace passwords, which must not happen on a server that is in use.
         Case("dumpall", both, dumpall, whole_server, server_is_used),
         Case("dumpall-clean", both, "pg_dumpall --clean | gzip > server.sql.gz", whole_server, server_is_used),
-        Case("globals", both, with_globals, Restores(both, "_restored", with_accounts=True), server_is_used),
+        Case("globals", both, with_globals, roles_and_copies, server_is_used),
     ]
     if version >= 17:
         dump = "PGOPTIONS=--transaction_timeout=0 pg_dump -Fc meter > meter.dump"

@@ -72,6 +72,17 @@ impl Dumpdir {
     }
 }
 
+/// In a pax header, only the path and the times of the directory come before its listing.
+pub(super) const PAX_START_BYTES: usize = 8192;
+
+/// Returns the limit for a pax header that begins with `start`. One with a listing may exceed the `usual` limit.
+pub(super) fn max_pax_bytes(start: &[u8], usual: u64) -> u64 {
+    /// With the default limit, this is enough for half a million mails in one directory.
+    const LISTING_FACTOR: u64 = 32;
+    let has_listing = memchr::memmem::find(start, b" GNU.dumpdir=").is_some();
+    if has_listing { usual.saturating_mul(LISTING_FACTOR) } else { usual }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

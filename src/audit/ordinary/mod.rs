@@ -26,14 +26,16 @@ mod links;
 mod lost_files;
 mod mounts;
 mod runs;
+mod steps;
 mod trends;
 mod unread;
 
 pub use dispensable::dispensable_records;
 pub use failed_files::include_failed_backups;
 pub use lost_files::COMPARED_BACKUPS;
+pub use steps::NewestChain;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
@@ -44,10 +46,9 @@ use veritar_history::{Loss, date_in};
 use crate::alarms::{is_alarming_in_series, warns_of_loss};
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
-use crate::options::{AuditOptions, SeriesOptions, SkippedFile};
+use crate::options::{AuditOptions, SkippedFile};
 use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
-use crate::restore::{DatabaseNames, PlannedRestoreStep};
 use cluster_signs::ClusterSign;
 use grouping::Group;
 
@@ -57,11 +58,11 @@ pub(crate) use contents::SeriesContents;
 /// The part of an audit that is about series.
 #[derive(Debug, Default)]
 pub struct SeriesAudit {
-    /// The series that were checked, in the order of their names.
+    /// The series that were checked, in the order of their names. Those that must be restored first come first.
     pub listed: Vec<Series>,
     /// Whether the listed series count for the verdict of the audit.
     pub are_counted: bool,
-    /// The names in [`SeriesOptions`] that match no series.
+    /// The names in [`SeriesOptions`](crate::SeriesOptions) that match no series.
     pub unknown_names: Vec<String>,
     /// The files that are not backups, and belong to no series.
     pub(crate) other_files: Vec<String>,
@@ -125,6 +126,8 @@ pub struct Series {
     pub(crate) backups: Vec<Backup>,
     /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
     pub(crate) to_restore: Vec<usize>,
+    /// The series that is restored in place of this one, because both are of the same etcd cluster.
+    restored_with: Option<String>,
     /// The items of earlier backups that the newest intact one lacks.
     pub(crate) losses: Vec<Loss>,
     hidden_losses: Vec<HiddenLoss>,
@@ -242,37 +245,6 @@ impl Series {
         Some(format!("all changes after {}{length}{}", restored.time_text(), more.unwrap_or_default()))
     }
 
-    pub(crate) fn steps(
-        &self,
-        records: &[ArchiveRecord],
-        options: &SeriesOptions,
-        names: &mut DatabaseNames,
-    ) -> Vec<PlannedRestoreStep> {
-        let archives: Vec<&ArchiveRecord> = self.restored().filter_map(|backup| records.get(backup.record?)).collect();
-        let mut steps = crate::restore::series_steps(&archives, &self.label, &options.secret_options, names);
-        let mut by_archive = BTreeMap::<&str, (&ArchiveRecord, Vec<&Loss>)>::new();
-        for loss in self.unrestored_losses() {
-            if let Some(archive) = crate::losses::last_archive(loss, records) {
-                by_archive.entry(&archive.source).or_insert((archive, Vec::new())).1.push(loss);
-            }
-        }
-        for ((archive, losses), number) in by_archive.into_values().zip(1..) {
-            steps.push(crate::restore::recovery_step(
-                archive,
-                &losses,
-                &format!("{}-{number}", self.label),
-                &options.secret_options,
-            ));
-        }
-        steps
-    }
-
-    /// Returns the record indexes of the archives from which the steps recover lost items.
-    pub(crate) fn recovered(&self, records: &[ArchiveRecord]) -> Vec<usize> {
-        let archives = self.unrestored_losses().filter_map(|loss| crate::losses::last_archive(loss, records));
-        archives.filter_map(|archive| records.iter().position(|record| std::ptr::eq(record, archive))).collect()
-    }
-
     /// Returns the first losses that the archives to restore also have.
     fn unrestored_losses(&self) -> impl Iterator<Item = &Loss> {
         let position = |loss: &Loss| self.backups.iter().position(|backup| backup.path == loss.last.archive);
@@ -358,6 +330,7 @@ impl<'a> AllSeries<'a> {
             }
         }
         self.compare_series(&mut audit.listed, details);
+        steps::coordinate(&mut audit.listed, self.records);
 
         let files = self.groups.iter().flat_map(|(group, _)| &group.members).map(|member| member.file);
         let in_series: BTreeSet<&str> =

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
+use veritar_steps::DatabaseNames;
 
 use super::series_json::SeriesDocument;
 use crate::assessment::Audit;
@@ -16,7 +17,7 @@ use crate::packed::PackedRecords;
 use crate::part::PartKind;
 use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
-use crate::restore::{DatabaseNames, PlannedRestoreStep};
+use crate::restore::PlannedRestoreStep;
 
 /// The readiness of clusters and other series of backups for a restore.
 #[derive(Debug, Serialize, JsonSchema)]

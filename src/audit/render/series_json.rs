@@ -6,13 +6,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
+use veritar_steps::DatabaseNames;
 
 use super::RestoreStep;
 use crate::assessment::Audit;
 use crate::ordinary::Series;
 use crate::ordinary::SeriesContents;
 use crate::ordinary::{Backup, Condition};
-use crate::restore::DatabaseNames;
 
 /// A series of backups that belongs to no cluster.
 #[derive(Debug, Serialize, JsonSchema)]

@@ -8,6 +8,7 @@ use veritar_core::code::Severity;
 use veritar_core::{Area, counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
+use veritar_steps::DatabaseNames;
 
 use super::{AuditTextOptions, Explained, styled, word, write_restore_step};
 use crate::alarms::warns_of_loss;
@@ -15,7 +16,6 @@ use crate::assessment::Audit;
 use crate::ordinary::Series;
 use crate::ordinary::{Backup, Condition};
 use crate::readiness::Readiness;
-use crate::restore::DatabaseNames;
 
 /// On a terminal, the report lists at most this many series that do not count, unless it is verbose.
 const MAX_UNCOUNTED: usize = 5;

@@ -5,32 +5,16 @@
 
 use std::fmt;
 
-use veritar_core::code::{self, Code};
 use veritar_core::{LayerFormat, Protection, shell_quoted};
 use veritar_history::PackagingLayer;
-use veritar_history::document::{ArchiveRecord, Layer, Overall};
+use veritar_history::document::{ArchiveRecord, Layer};
+use veritar_steps::{accepted_findings, is_unauthenticated, needs_passphrase, needs_secret_key};
 
 use super::download;
-
-/// Returns whether the archive is encrypted with a passphrase.
-pub(super) fn needs_passphrase(archive: &ArchiveRecord) -> bool {
-    archive.packaging().layers.iter().any(|layer| layer.protection.accepts_passphrase())
-}
-
-/// Returns whether a layer is encrypted only to public keys, so that no passphrase opens it.
-pub(super) fn needs_secret_key(archive: &ArchiveRecord) -> bool {
-    archive.packaging().layers.iter().any(|layer| layer.protection == Protection::Key)
-}
 
 /// Returns whether the secret key of the archive is an identity of age.
 pub(super) fn needs_age_identity(archive: &ArchiveRecord) -> bool {
     archive.packaging().layers.iter().any(|layer| layer.format == LayerFormat::Age && layer.protection.accepts_key())
-}
-
-/// Returns whether veritar reads the archive only with `--allow-unauthenticated`. Such an archive is part of a restore
-/// only if the user has given that option to the audit.
-pub(super) fn is_unauthenticated(archive: &ArchiveRecord) -> bool {
-    archive.findings.iter().any(|finding| finding.code == code::OPENPGP_NO_INTEGRITY.id)
 }
 
 /// Returns the options with which veritar decrypts the archive. There are none if it is not encrypted.
@@ -163,7 +147,7 @@ pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.Docker
 pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> String {
     let mut words = vec!["veritar extract".to_owned(), shell_quoted(&download::local_path(archive))];
     if !member.is_empty() {
-        words.push(shell_quoted(&download::without_leading_dash(member)));
+        words.push(shell_quoted(&veritar_steps::without_leading_dash(member)));
     }
     words.push(format!("--to {target} --keep-privileges"));
     // An earlier step has checked the members' content. For a registry, that takes longer than extracting.
@@ -171,16 +155,6 @@ pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePat
     words.extend(accepted_findings(archive).map(|code| format!("--severity {}=warning", code.id)));
     words.extend(decryption_options(archive).into_iter().map(str::to_owned));
     words.join(" ")
-}
-
-/// Returns the codes that would stop an extraction, although the audit has accepted the archive with them. The rules of
-/// a product or the user's settings can be more lenient than `veritar extract`.
-pub(super) fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'static Code> {
-    let has = |code: &&Code| archive.findings.iter().any(|finding| finding.code == code.id);
-    let irregular_end = [&code::RULE_TAR_POLICY, &code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
-    let archive_form = irregular_end.iter().any(has).then_some(&code::RULE_TAR_POLICY);
-    let salvage_mark = Some(&code::SALVAGE_UNPROVED).filter(has);
-    archive_form.into_iter().chain(salvage_mark).filter(|_| archive.verdict == Overall::Pass)
 }
 
 /// Returns the commands that extract the directory `member` of an archive as `target`, which must not exist. They first

@@ -2,15 +2,10 @@
 
 use veritar_core::{human_bytes, shell_quoted};
 use veritar_history::document::ArchiveRecord;
-use veritar_io::ObjectUrl;
+use veritar_steps::{is_remote, is_web, without_leading_dash};
 
 use super::{ClusterRestore, PlannedRestoreStep};
 use crate::record::AuditedArchive as _;
-
-/// Returns whether the archive is in an object store or on a web server.
-pub(super) fn is_remote(archive: &ArchiveRecord) -> bool {
-    ObjectUrl::parse(&archive.source).is_some()
-}
 
 /// Returns the path at which the restore commands read the archive. For a remote archive, this is its downloaded copy.
 pub(super) fn local_path(archive: &ArchiveRecord) -> String {
@@ -38,12 +33,6 @@ fn with_later_parts(first: &str, archive: &ArchiveRecord) -> Vec<String> {
     std::iter::once(first.to_owned()).chain(later).collect()
 }
 
-/// Spells a path so that no program mistakes it for an option.
-pub(super) fn without_leading_dash(path: &str) -> String {
-    let prefix = if path.starts_with('-') { "./" } else { "" };
-    format!("{prefix}{path}")
-}
-
 /// Returns the step that downloads the remote archives of a set, or `None` if all are local.
 pub(super) fn step(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
     let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_remote(archive)).collect();
@@ -65,10 +54,6 @@ pub(super) fn step(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
         commands: remote.into_iter().flat_map(download).collect(),
         ..PlannedRestoreStep::default()
     })
-}
-
-pub(super) fn is_web(url: &str) -> bool {
-    url.starts_with("http")
 }
 
 fn download(archive: &ArchiveRecord) -> Vec<String> {

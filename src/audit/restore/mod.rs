@@ -4,32 +4,29 @@
 //! A backup set has up to four archives: Swarm, its management layer UCP (later MKE), the metadata of the registry DTR
 //! (later MSR), and the images of that registry. Each is described by its *record*, the report on its verification.
 //!
-//! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. The modules
-//! `series` and `databases` plan the restore of a backup that belongs to no cluster. `target` and `storage` find out
-//! where the products belong. Each other module handles one product.
+//! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. `target` and
+//! `storage` find out where the products belong. Each other module handles one product. The crate `steps` plans the
+//! restore of a backup that belongs to no cluster.
 //!
 //! File names and values from archives are always quoted in commands.
 
 mod archive;
-mod databases;
 mod download;
 mod dtr;
 mod msr;
 mod registry;
-mod series;
 mod storage;
 mod successors;
 mod target;
 mod swarm;
 mod ucp;
 
-pub(crate) use databases::DatabaseNames;
-pub(crate) use series::{recovery_step, series_steps};
 pub(crate) use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
 
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
+use veritar_steps::{Command, PIPEFAIL, Step, stop_if};
 
 use crate::part::{Part, PartKind};
 use crate::record::AuditedArchive as _;
@@ -80,8 +77,12 @@ impl PlannedRestoreStep {
     }
 }
 
-/// Makes a pipeline fail if any of its commands does.
-const PIPEFAIL: &str = "set -o pipefail";
+impl From<Step> for PlannedRestoreStep {
+    fn from(Step { action, warning, needs, commands, check }: Step) -> Self {
+        let commands = commands.iter().flat_map(Command::lines).collect();
+        Self { action, warning, needs, commands, check, is_read_only: false }
+    }
+}
 
 /// The placeholders for values that no archive states, each with its meaning.
 const PLACEHOLDERS: [(&str, &str); 11] = [
@@ -223,7 +224,7 @@ impl<'a> ClusterRestore<'a> {
     fn verification(self) -> PlannedRestoreStep {
         let mut command = "veritar verify".to_owned();
         let mut needs = Vec::new();
-        if !self.archives().all(download::is_remote) {
+        if !self.archives().all(veritar_steps::is_remote) {
             needs.push("the archives on this machine; if their paths differ, run `veritar audit` there".to_owned());
         }
         for (option, file) in self.secrets() {
@@ -231,7 +232,7 @@ impl<'a> ClusterRestore<'a> {
             command += option;
             needs.push(format!("{file}, in the current directory, with mode 0600"));
         }
-        if self.archives().any(archive::is_unauthenticated) {
+        if self.archives().any(veritar_steps::is_unauthenticated) {
             command += " --allow-unauthenticated";
         }
         for archive in self.archives() {
@@ -255,8 +256,8 @@ impl<'a> ClusterRestore<'a> {
 
         // If the audit knows the options that opened the archives, the restore uses the same ones.
         let known_options = self.archives().find_map(|archive| archive.opened_with.as_ref());
-        let needs_passphrase = self.archives().any(archive::needs_passphrase);
-        let needs_secret_key = self.archives().any(archive::needs_secret_key);
+        let needs_passphrase = self.archives().any(veritar_steps::needs_passphrase);
+        let needs_secret_key = self.archives().any(veritar_steps::needs_secret_key);
         let mut secrets = Vec::new();
 
         if let Some(options) = known_options {
@@ -282,7 +283,7 @@ impl<'a> ClusterRestore<'a> {
     fn secret_key_file(self) -> &'static str {
         if self.archives().any(archive::needs_age_identity) {
             "file `secret-key` with the age identity"
-        } else if self.ucp.into_iter().chain(self.dtr).any(archive::needs_secret_key) {
+        } else if self.ucp.into_iter().chain(self.dtr).any(veritar_steps::needs_secret_key) {
             "file `secret-key` with the OpenPGP key, also imported into gpg"
         } else {
             "file `secret-key` with the OpenPGP key"
@@ -316,11 +317,6 @@ impl<'a> ClusterRestore<'a> {
             ..PlannedRestoreStep::default()
         })
     }
-}
-
-/// Returns a command that ends the step with `message` if `condition` holds.
-fn stop_if(condition: &str, message: &str) -> String {
-    format!("if {condition}; then\n  echo '{message}' >&2; exit 1\nfi")
 }
 
 /// Parses the major and minor version. An unknown number becomes `u32::MAX`, so that it compares as the newest release.

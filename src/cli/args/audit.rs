@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::{SignedDuration, Timestamp};
-use veritar_audit::{AuditOptions, PartKind, Partition};
+use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions};
+use veritar_core::code::Severity;
 use veritar_io::ArchivePath;
 use veritar_verify::VerifyOptions;
 
@@ -68,19 +69,8 @@ pub(crate) struct Audit {
     /// if the word means something else, as in drone-swarm. This option can be repeated.
     #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) not_cluster: Vec<String>,
-    /// Treat archives with only new files as increments
-    ///
-    /// Give the name of a series whose job makes incremental backups, although neither their names nor their content
-    /// say so. Without this option, such an archive counts as a full backup that has lost its data. This option can be
-    /// repeated.
-    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
-    pub(crate) incremental: Vec<String>,
-    /// Treat a series or an archive as full backups
-    ///
-    /// Use this option if veritar takes a full backup for an increment, for example because it is named acme-inc. Give
-    /// the name of the series, or the file name of one archive. This option can be repeated.
-    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
-    pub(crate) full: Vec<String>,
+    #[command(flatten)]
+    pub(crate) levels: LevelArgs,
     /// Maximum age of the newest backups
     ///
     /// A series is not ready if its newest backup is older than this. The same applies to each part of a cluster. Give
@@ -205,6 +195,30 @@ pub(crate) struct Audit {
     pub(crate) reading: ReadArgs,
 }
 
+#[derive(Debug, ClapArgs)]
+pub(crate) struct LevelArgs {
+    /// Treat archives with only new files as increments
+    ///
+    /// Give the name of a series whose job makes incremental backups, although neither their names nor their content
+    /// say so. Without this option, such an archive counts as a full backup that has lost its data. This option can be
+    /// repeated.
+    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
+    incremental: Vec<String>,
+    /// Treat a series or an archive as full backups
+    ///
+    /// Use this option if veritar takes a full backup for an increment, for example because it is named acme-inc. Give
+    /// the name of the series, or the file name of one archive. This option can be repeated.
+    #[arg(long, value_name = "NAME", help_heading = "Requirements", hide_short_help = true)]
+    full: Vec<String>,
+}
+
+impl LevelArgs {
+    pub(crate) fn apply_to(&self, options: &mut AuditOptions) {
+        options.series.incremental = self.incremental.iter().filter(|name| !name.is_empty()).cloned().collect();
+        options.series.full.clone_from(&self.full);
+    }
+}
+
 /// A part of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum PartName {
@@ -233,10 +247,9 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.series.counts_all = args.all_series;
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
-    options.series.incremental = args.incremental.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.has_history = args.results.is_some();
-    options.series.full.clone_from(&args.full);
-    options.series.secret_options = typed_secret_options(&args.reading.keys);
+    args.levels.apply_to(&mut options);
+    options.series.repeated = repeated_options(&args.reading, verifying);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {
         let Some(target) = parse_target_version(typed) else {
@@ -247,6 +260,22 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
         options.target_versions.push(target);
     }
     Ok(options)
+}
+
+/// Returns the options that the restore steps need too.
+pub(crate) fn repeated_options(reading: &ReadArgs, verifying: &VerifyOptions) -> UserOptions {
+    let keys = &reading.keys;
+    let unrepeatable = [
+        keys.passphrase_command.as_ref().and(Some("--passphrase-command")),
+        keys.passphrase_fd.and(Some("--passphrase-fd")),
+    ];
+    let codes = verifying.severities.settings().iter().map(|(code, _)| *code);
+    UserOptions {
+        secrets: typed_secret_options(keys),
+        unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
+        limits: reading.effort.limit.clone(),
+        lowered: codes.filter(|code| verifying.severities.get(code) < Some(Severity::Error)).collect(),
+    }
 }
 
 /// Parses `PART=VERSION`.

@@ -12,7 +12,7 @@ use veritar_verify::Progress;
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CheckArgs, ReadArgs, options};
-use crate::cli::read::restorable::{accepting_unknown_products, batch_of, open};
+use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
     let outcomes = verified.outcomes.map_err(|error| CliError::InputOutput(error.to_string()))?;
     let outcome = outcomes.last().ok_or_else(|| CliError::InputOutput(format!("{path} was not read")))?;
 
-    let dump = VerifiedArchive { outcome, duration: verified.time, open: &|| open(path) };
+    let dump = VerifiedArchive { outcome, duration: verified.time, path };
     let mut out = BufWriter::new(io::stdout());
     if io::IsTerminal::is_terminal(out.get_ref()) {
         return Err(CliError::Usage(

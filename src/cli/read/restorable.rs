@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use veritar_io::ArchivePath;
-use veritar_rehearse::open_directory;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
-use veritar_verify::{Archive, VerifyOptions};
+use veritar_verify::VerifyOptions;
 
 use super::batch::Batch;
 use crate::cli::args::given_records::GivenRecords;
@@ -32,12 +31,4 @@ pub(crate) fn accepting_unknown_products(options: &VerifyOptions) -> VerifyOptio
         options.selection = RuleSelection::AutoOrLast;
     }
     options
-}
-
-/// Opens an archive again, or a directory that is a dump.
-pub(crate) fn open(path: &ArchivePath) -> Archive {
-    match path.file() {
-        Some(directory) if path.is_directory() => open_directory(directory),
-        _ => Archive::of(path),
-    }
 }

@@ -97,6 +97,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             "number of etcd servers in the cluster. Before etcd 3.5, the number can be too high if the cluster was \
              once restored from a backup. It then also includes the servers that the cluster had before the restore",
         ),
+        ("membership", "checksum of the IDs of these servers; missing if there is only one"),
         ("consistent-index", "index of the last Raft entry that was applied"),
         ("term", "Raft term of the last entry that was applied; missing before etcd 3.5"),
         ("cluster-version", "etcd version of the cluster"),
@@ -237,6 +238,10 @@ fn add_facts(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
     result.add_fact("keys", database.root_bucket_keys.to_string());
     if let Some(members) = database.bucket(MEMBERS) {
         result.add_fact("members", members.keys.to_string());
+        // All single servers with default settings have the same ID.
+        if members.keys > 1 {
+            result.add_fact("membership", format!("{:016x}", members.summary.id_sum()));
+        }
     }
     for (fact, key) in [("consistent-index", CONSISTENT_INDEX), ("term", TERM)] {
         if let Some(number) = database.value(META, key).and_then(number) {

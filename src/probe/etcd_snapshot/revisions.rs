@@ -6,7 +6,7 @@
 //! before the last compaction, its loss leaves a gap that looks legitimate.
 //!
 //! A *bucket* is a table of etcd's bbolt database. While a page streams past, its bucket is still unknown. So the keys
-//! of every page are summarised in the same way, and the summary also covers what the bucket `alarm` needs.
+//! of every page are summarised in the same way, and the summary also covers the buckets `alarm` and `members`.
 
 use super::alarm::Alarms;
 use super::change::{KeyChange, Revision};
@@ -31,6 +31,8 @@ pub(super) struct Revisions {
     has_other_keys: bool,
     /// The alarms found in keys that are not revisions. This is only meaningful for the bucket `alarm`.
     alarms: Alarms,
+    /// The sum of the keys that are hexadecimal numbers. In the bucket `members`, these are the IDs of the servers.
+    id_sum: u64,
 }
 
 impl KeySummary for Revisions {
@@ -42,6 +44,8 @@ impl KeySummary for Revisions {
         let Some((revision, is_deletion)) = Revision::parse(key) else {
             self.has_other_keys = true;
             self.alarms = self.alarms.or(Alarms::parse(key));
+            let id = str::from_utf8(key).ok().and_then(|digits| u64::from_str_radix(digits, 16).ok());
+            self.id_sum = self.id_sum.wrapping_add(id.unwrap_or_default());
             return;
         };
         let change = KeyChange::parse(revision, is_deletion, value_start, value_bytes);
@@ -53,9 +57,10 @@ impl KeySummary for Revisions {
     }
 
     fn append(&mut self, next: Self) {
-        // These two are combined first, because `*self = next` below would overwrite them.
+        // These are combined first, because `*self = next` below would overwrite them.
         let has_other_keys = self.has_other_keys || next.has_other_keys;
         let alarms = self.alarms.or(next.alarms);
+        let id_sum = self.id_sum.wrapping_add(next.id_sum);
         if self.is_empty() {
             *self = next;
         } else if !next.is_empty() {
@@ -67,6 +72,7 @@ impl KeySummary for Revisions {
         }
         self.has_other_keys = has_other_keys;
         self.alarms = alarms;
+        self.id_sum = id_sum;
     }
 }
 
@@ -87,6 +93,10 @@ impl Revisions {
 
     pub(super) fn has_other_keys(&self) -> bool {
         self.has_other_keys
+    }
+
+    pub(super) fn id_sum(&self) -> u64 {
+        self.id_sum
     }
 
     pub(super) fn alarms(&self) -> Alarms {

@@ -159,6 +159,7 @@ impl<'b> TocEntry<'b> {
             b"SCHEMA" => restored.add_schema(self.tag),
             b"EXTENSION" => restored.add_extension(),
             b"TABLE DATA"
+            | b"STATISTICS DATA"
             | b"ENCODING"
             | b"STDSTRINGS"
             | b"SEARCHPATH"

@@ -133,6 +133,9 @@ impl DumpContents {
 
     fn add_marker(&mut self, marker: EndMarker, offset: u64) {
         self.ended_at = Some(offset);
+        if marker != EndMarker::Commit {
+            self.meter.end_dump();
+        }
         self.missing_markers.retain(|missing| *missing != marker);
     }
 

@@ -26,6 +26,7 @@ mod generated;
 mod lines;
 mod message_finder;
 mod outline;
+mod overwritten;
 mod plain_rows;
 mod script;
 mod shell_commands;
@@ -381,6 +382,7 @@ impl Probe for SqlDumpProbe {
         }
 
         let mut cutoff = dump.finish_reading(&self.tail, &mut result);
+        dump.contents.meter.overwritten.report(&mut result);
         result.tables = Some(Box::new(std::mem::take(&mut dump.contents.meter).finish(self.bytes)));
         let has_known_header = dump.contents.program() != SqlProgram::Unknown;
         let script = dump.script.take().and_then(|script| script.finish(&self.tail));

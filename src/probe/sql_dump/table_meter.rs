@@ -4,6 +4,7 @@
 use memchr::memmem;
 use veritar_core::{TableSize, TableSizes};
 
+use super::overwritten::OverwrittenTables;
 use super::statements::DumpPart;
 use super::tokens::{Token, after};
 
@@ -17,6 +18,7 @@ pub(super) struct TableMeter {
     current: Option<(TableSize, u64)>,
     /// The start of the `INSERT` statements of the current table, up to the character after its name.
     prefix: Vec<u8>,
+    pub(super) overwritten: OverwrittenTables,
 }
 
 impl TableMeter {
@@ -32,9 +34,17 @@ impl TableMeter {
             DumpPart::CopiedRows(rows) => self.current.iter_mut().for_each(|(table, _)| table.rows = Some(*rows)),
             DumpPart::Comment(text) => {
                 self.end_table(offset);
-                self.announced = announced_table(text).or(self.announced.take());
+                self.announced = titled_table(text, "Data for Name: ", "TABLE DATA").or(self.announced.take());
+                if let Some(table) = titled_table(text, "Name: ", "TABLE") {
+                    self.overwritten.create_table(table, offset);
+                }
             }
-            DumpPart::Command(_) => self.end_table(offset),
+            DumpPart::Command(text) => {
+                self.end_table(offset);
+                if text.starts_with(b"c ") || text.starts_with(b"connect ") {
+                    self.overwritten.change_database(&self.sizes.listed);
+                }
+            }
             _ => {}
         }
     }
@@ -45,7 +55,11 @@ impl TableMeter {
             return;
         }
         self.end_table(offset);
+        if self.overwritten.is_after_dump() {
+            self.add_statement_of_later_dump(start, offset);
+        }
         if let Some(rest) = start.strip_prefix(b"USE ") {
+            self.overwritten.change_database(&self.sizes.listed);
             return self.select_database(&split_name(rest).0);
         }
         let is_insert = start.starts_with(b"INSERT ") || start.starts_with(b"REPLACE ");
@@ -53,6 +67,20 @@ impl TableMeter {
         let (name, rest) = split_name(start.get(into.saturating_add("INTO ".len())..).unwrap_or_default());
         self.prefix = start.strip_suffix(rest.get(1..).unwrap_or_default()).unwrap_or(start).to_vec();
         self.current = Some((self.announced.take().unwrap_or_else(|| TableSize::named(b"", &name)), offset));
+    }
+
+    fn add_statement_of_later_dump(&mut self, start: &[u8], offset: u64) {
+        // The script that joins the dumps may select their databases in any spelling.
+        let is_use = |part: &[u8]| part.trim_ascii().get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case(b"use "));
+        if let Some(rest) = start.strip_prefix(b"CREATE TABLE ") {
+            self.overwritten.create_table(TableSize::named(b"", &split_name(rest).0), offset);
+        } else if !start.starts_with(b"INSERT ") && start.split(|byte| *byte == b';').any(is_use) {
+            self.overwritten.change_database(&self.sizes.listed);
+        }
+    }
+
+    pub(super) fn end_dump(&mut self) {
+        self.overwritten.end_dump(&self.sizes.listed);
     }
 
     pub(super) fn select_database(&mut self, name: &[u8]) {
@@ -99,8 +127,9 @@ fn copied_table(tokens: &[Token]) -> Option<TableSize> {
 }
 
 /// Reads a comment such as `Data for Name: users; Type: TABLE DATA; Schema: public; Owner: app`.
-fn announced_table(comment: &[u8]) -> Option<TableSize> {
-    let text = str::from_utf8(comment.trim_ascii().strip_prefix(b"Data for Name: ")?).ok()?;
-    let (name, rest) = text.split_once("; Type: TABLE DATA; Schema: ")?;
+fn titled_table(comment: &[u8], label: &str, kind: &str) -> Option<TableSize> {
+    let text = str::from_utf8(comment.trim_ascii().strip_prefix(label.as_bytes())?).ok()?;
+    let (name, rest) = text.split_once("; Type: ")?;
+    let rest = rest.strip_prefix(kind)?.strip_prefix("; Schema: ")?;
     Some(TableSize::named(rest.split(';').next()?.as_bytes(), name.as_bytes()))
 }

@@ -177,13 +177,11 @@ impl Confinement {
         self.hand_over(&target)
     }
 
-    /// Like [`Self::move_in`], but leaves the file at `path` as well. A file that already has the name is kept.
+    /// Like [`Self::move_in`], but leaves the file at `path` as well.
     pub(super) fn link_in(&self, path: &Path, name: impl AsRef<Path>) -> Result<(), Failure> {
         let target = self.directory.join("home").join(name);
-        match std::fs::hard_link(path, &target) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(input_output(error)),
-            _ => self.hand_over(&target),
-        }
+        std::fs::hard_link(path, &target).map_err(input_output)?;
+        self.hand_over(&target)
     }
 
     fn hand_over(&self, path: &Path) -> Result<(), Failure> {

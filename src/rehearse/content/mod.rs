@@ -1,38 +1,39 @@
 //! Rehearses a backup that is not part of a cluster, according to what it contains.
 //!
 //! ```text
-//! archive ──┬─ a single file ─────────────────────────┬─► PostgreSQL dump ──► postgres
-//!           └─ tar, cpio ──► extract ──► each member ─┼─► SQLite database ──► sqlite
-//!                               ▲                     ├─► MySQL dump ───────► mysql
-//!                               └─────────────────────┴── inner archive
+//! backup ──► restore steps ──► extracted files ──┬─► the dumps that the steps load ──┬─► postgres, mysql, sqlite
+//!                                                └─► survey ──► further dumps ───────┘
 //! ```
-//! An archive of ordinary files is extracted completely, because that is its restore. From an inner archive, and from
-//! the backup of a product that veritar cannot restore, only the databases and dumps are extracted.
+//! The steps are those that an audit prints. They leave some dumps to the user, such as those in an inner archive or in
+//! the backup of a product. A rehearsal tries these too, and extracts only them from the archive around them.
 
+mod extraction;
+mod steps;
 mod survey;
 mod verification;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use veritar_archive::{
-    ContentKind, ContentOrigin, FileName, SingleFile, Sink, SkipAllSink, SqlEngine, SqlProgram, classify,
-    detect_sql_dump,
+    ContentKind, ContentOrigin, FileName, SingleFile, SkipAllSink, SqlEngine, SqlProgram, classify, detect_sql_dump,
 };
 use veritar_core::code::{self, Severity};
-use veritar_core::{counted, escaped_short, parent_path};
+use veritar_core::{counted, escaped_short, parent_path, to_u64};
 use veritar_history::document::{Database, DatabaseKind, is_generic_rule_set};
+use veritar_steps::{DatabaseNames, SeriesRestore};
 use veritar_verify::Verification;
 
 use super::confinement::{Scratch, Watch};
-use super::extract::{ExtractError, Extracted, Select, extract_files};
+use super::extract::{ExtractError, extract_files};
 use super::mysql;
 use super::postgres::{self, Dump};
 use super::source::Source;
 use super::sqlite::{self, Integrity};
-use super::{Failure, Rehearsal, RehearsalContext, VerifiedArchive, not_possible};
+use super::{Failure, Rehearsal, RehearsalContext, VerifiedBackup, not_possible};
+use steps::Workplace;
 use survey::{Candidate, Survey, Wanted, is_named_like_dump};
 
 /// The rule set that applies if no other one recognises an archive.
@@ -40,14 +41,24 @@ const NO_PRODUCT: &str = "none";
 
 /// The kind of item under which extracted members are counted.
 const FILE: &str = "file";
+const INCREMENT: &str = "incremental backup";
+
+const LOADING_ETCD: &str = "loading the etcd or bbolt database";
+const LOADING_REDIS: &str = "loading the Redis snapshot";
+
+/// The database for a dump that the steps leave out.
+const FURTHER_DATABASE: Option<&str> = Some("veritar_rehearsal");
 
 pub(super) fn rehearse(
-    archive: VerifiedArchive<'_>,
+    backup: &VerifiedBackup<'_>,
     context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
-    let outcome = archive.outcome;
+    let outcome = backup.newest.outcome;
     rehearsal.findings.extend(verification::warnings(outcome));
+    if !backup.earlier.is_empty() {
+        rehearsal.findings.retain(|finding| *finding.code != code::TAR_INCREMENTAL);
+    }
 
     let scratch = Scratch::create(&context.options.work_parent).map_err(|error| context.options.no_work_dir(&error))?;
     let mut restorer = Restorer {
@@ -57,13 +68,14 @@ pub(super) fn rehearse(
         listed: &outcome.contents.databases,
         skipped: BTreeMap::new(),
     };
-    let restored = restorer.restore(archive);
+    let restored = restorer.restore(backup);
     restorer.list_what_was_left_out(outcome);
     rehearsal.merge_steps();
     restored?;
 
     // The backup of a database does not pass by its extraction alone.
-    let has_restored_database = rehearsal.restored.iter().any(|kind| kind.what != FILE && kind.restored > 0);
+    let has_restored_database =
+        rehearsal.restored.iter().any(|kind| ![FILE, INCREMENT].contains(&&*kind.what) && kind.restored > 0);
     let has_errors = rehearsal.findings.iter().any(|finding| finding.severity == Severity::Error);
     if has_restored_database || has_errors {
         return Ok(());
@@ -72,7 +84,7 @@ pub(super) fn rehearse(
         let fix = "Check that the right database was dumped.";
         rehearsal.add_with_fix(&code::REHEARSE_UNCONFIRMED, "nothing was restored", Some(fix));
     } else if rehearsal.restored.iter().all(|kind| kind.restored == 0) {
-        let fix = "Check that the right directory was archived. If the backup is incremental, rehearse the full one.";
+        let fix = "Check that the right directory was archived. If the backup is incremental, rehearse its directory.";
         rehearsal.add_with_fix(&code::REHEARSE_UNCONFIRMED, "the archive has no files to restore", Some(fix));
     }
     Ok(())
@@ -121,34 +133,42 @@ struct Restorer<'r, 'c> {
 }
 
 impl Restorer<'_, '_> {
-    fn restore(&mut self, archive: VerifiedArchive<'_>) -> Result<(), Failure> {
-        let (source, outcome) = (Source::Archive(archive), archive.outcome);
-        if outcome.packaging().is_single_file() {
+    fn restore(&mut self, backup: &VerifiedBackup<'_>) -> Result<(), Failure> {
+        let (source, outcome) = (Source::Archive(backup.newest), backup.newest.outcome);
+        let is_single_file = outcome.packaging().is_single_file();
+        if is_single_file && backup.records.iter().all(|record| record.all_databases().is_empty()) {
             return self.restore_file(&source, b"", &Place::default());
         }
 
-        match outcome.rules.iter().find(|rules| {
+        let product = outcome.rules.iter().find(|rules| {
             !is_generic_rule_set(&rules.id) || DatabaseKind::of_rule_set(&rules.id) == Some(DatabaseKind::RedisSnapshot)
-        }) {
-            None => self.restore_all_members(&source),
+        });
+        match product.filter(|_| !is_single_file) {
+            None => self.follow_steps(backup),
             Some(rules) => {
-                let message = format!("backups of the product {} cannot be restored here", rules.product);
-                self.rehearsal.add(&code::REHEARSE_UNSUPPORTED, message);
+                self.rehearsal.fail(unsupported_product(&rules.product));
                 self.restore_databases_in(&source, &Place::default(), Wanted::Databases)
             }
         }
     }
 
-    fn restore_all_members(&mut self, source: &Source<'_>) -> Result<(), Failure> {
+    /// Runs the restore steps, and then tries the dumps that they leave out.
+    fn follow_steps(&mut self, backup: &VerifiedBackup<'_>) -> Result<(), Failure> {
         let options = self.context.options;
-        let mut survey = Survey::new(&options.checked_content, options.read.limits.deferred_bytes);
-        let directory = self.scratch.new_path();
-        let select_all = |path: &[u8]| Ok(Some(path.to_vec()));
-        let extracted =
-            self.rehearsal.step("extract", || extract(self.context, source, &directory, select_all, &mut survey))?;
+        let restore = SeriesRestore { archives: &backup.records, label: "backup", options: &options.repeated };
+        let steps = restore.steps(&mut DatabaseNames::default());
+        let Some((extraction, loads)) = steps.split_first() else { return Ok(()) };
+        let archives = [&backup.earlier[..], &[backup.newest]].concat();
+        let mut work = Workplace::create(&self.scratch.new_path(), restore.directory(), &archives)?;
 
-        self.rehearsal.count(FILE, extracted.files, extracted.files);
-        self.restore_candidates(&survey, &directory, &Place::default())
+        self.run_step(extraction, &mut work)?;
+        if let increments @ 1.. = to_u64(backup.earlier.len()) {
+            self.rehearsal.count(INCREMENT, increments, increments);
+        }
+        let mut survey = Survey::new(&options.checked_content, options.read.limits.deferred_bytes);
+        survey.add_tree(&work.tree(), &Watch::checking(options))?;
+        loads.iter().try_for_each(|step| self.run_step(step, &mut work))?;
+        self.restore_candidates(&survey, &work.tree(), &work.covered, &Place::default())
     }
 
     /// Restores the databases and dumps in an archive whose other members are not needed. The archive is read twice,
@@ -175,37 +195,60 @@ impl Restorer<'_, '_> {
 
         let directory = self.scratch.new_path();
         let select = |path: &[u8]| Ok(survey.needs(path).then(|| path.to_vec()));
-        self.rehearsal.step("extract", || extract(self.context, source, &directory, select, &mut SkipAllSink))?;
-        let restored = self.restore_candidates(&survey, &directory, place);
+        let extracted = self.rehearsal.step("extract", || {
+            source.read(self.context, |archive, read, secrets| {
+                extract_files(archive, read, secrets, &directory, &options.stop, select, &mut SkipAllSink)
+            })
+        })?;
+        source.check_unchanged(extracted.archive)?;
+        let restored = self.restore_candidates(&survey, &directory, &BTreeSet::new(), place);
         self.scratch.remove(&directory);
         restored
     }
 
-    /// Restores the candidates of a `survey`, which were extracted into `directory`.
-    fn restore_candidates(&mut self, survey: &Survey<'_>, directory: &Path, outer: &Place) -> Result<(), Failure> {
+    /// Restores one member. After a finding about it, the others are still tried, unless the time is up.
+    fn try_member(
+        &mut self,
+        place: &Place,
+        restore: impl FnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        Watch::checking(self.context.options).check()?;
+        let earlier_findings = self.rehearsal.findings.len();
+        match restore(self) {
+            Err(Failure::Finding(code, message)) if *code != code::REHEARSE_TOO_SLOW => {
+                self.rehearsal.add(code, message)
+            }
+            restored => restored?,
+        }
+        self.rehearsal.attribute_findings(earlier_findings, place.member.as_deref());
+        self.rehearsal.merge_steps();
+        Ok(())
+    }
+
+    /// Restores the candidates of a `survey`, which were extracted into `directory`, apart from the `covered` ones.
+    fn restore_candidates(
+        &mut self,
+        survey: &Survey<'_>,
+        directory: &Path,
+        covered: &BTreeSet<PathBuf>,
+        outer: &Place,
+    ) -> Result<(), Failure> {
         let extracted = |path: &[u8]| directory.join(OsStr::from_bytes(path));
         for (path, candidate) in survey.candidates() {
-            Watch::checking(self.context.options).check()?;
-            let earlier_findings = self.rehearsal.findings.len();
-            let (place, restored) = if candidate == Candidate::TableOfContents {
-                let place = outer.of_member(parent_path(path));
-                let restored = self.restore_dump(&Dump::Directory(&extracted(parent_path(path))), &place);
-                (place, restored)
+            if covered.contains(Path::new(OsStr::from_bytes(path))) {
+                continue;
+            }
+            if candidate == Candidate::TableOfContents {
+                let (place, dump) = (outer.of_member(parent_path(path)), extracted(parent_path(path)));
+                self.try_member(&place, |restorer| {
+                    restorer.restore_dump(&Dump::Directory(&dump), FURTHER_DATABASE, &place)
+                })?;
             } else {
                 let place = outer.of_member(path);
-                let restored = self.restore_file(&Source::Member(extracted(path)), path, &place);
-                (place, restored)
-            };
-
-            // After a finding about one member, the others are still tried, unless the time is up.
-            match restored {
-                Err(Failure::Finding(code, message)) if *code != code::REHEARSE_TOO_SLOW => {
-                    self.rehearsal.add(code, message);
-                }
-                restored => restored?,
+                self.try_member(&place, |restorer| {
+                    restorer.restore_file(&Source::Member(extracted(path)), path, &place)
+                })?;
             }
-            self.rehearsal.attribute_findings(earlier_findings, place.member.as_deref());
-            self.rehearsal.merge_steps();
         }
         if survey.is_complete() {
             return Ok(());
@@ -218,22 +261,17 @@ impl Restorer<'_, '_> {
         let head = source.head(self.context)?;
         let origin = if place.member.is_some() { ContentOrigin::Member } else { ContentOrigin::Named };
         match classify(FileName::new(path).inside_layers(), &head, origin) {
-            ContentKind::File(SingleFile::PostgresDump) => self.restore_dump(&Dump::Custom(source), place),
-            ContentKind::File(SingleFile::SqlDump) => self.restore_sql(source, &head, place),
-            ContentKind::Script if self.is_export(path, &head, place) => self.restore_sql(source, &head, place),
+            ContentKind::File(SingleFile::PostgresDump) => {
+                self.restore_dump(&Dump::Custom(source), FURTHER_DATABASE, place)
+            }
+            ContentKind::File(SingleFile::SqlDump) => self.restore_sql(source, FURTHER_DATABASE, place),
+            ContentKind::Script if self.is_export(path, &head, place) => {
+                self.restore_sql(source, FURTHER_DATABASE, place)
+            }
             ContentKind::File(SingleFile::Sqlite) => self.check_sqlite(source, place),
-            _ if place.member.is_none() => {
-                let message = format!("backups of the product {} cannot be restored here", self.rehearsal.product);
-                Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message))
-            }
-            ContentKind::File(SingleFile::EtcdSnapshot) => {
-                self.skip("loading the etcd or bbolt database", place);
-                Ok(())
-            }
-            ContentKind::File(SingleFile::RedisSnapshot) => {
-                self.skip("loading the Redis snapshot", place);
-                Ok(())
-            }
+            _ if place.member.is_none() => Err(unsupported_product(&self.rehearsal.product)),
+            ContentKind::File(SingleFile::EtcdSnapshot) => self.skip_snapshot(LOADING_ETCD, place),
+            ContentKind::File(SingleFile::RedisSnapshot) => self.skip_snapshot(LOADING_REDIS, place),
             ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip
                 if place.depth > self.context.options.read.limits.nested_archives =>
             {
@@ -261,14 +299,21 @@ impl Restorer<'_, '_> {
         }
     }
 
-    fn restore_sql(&mut self, source: &Source<'_>, head: &[u8], place: &Place) -> Result<(), Failure> {
-        if detect_sql_dump(head).is_some_and(|start| start.program == SqlProgram::Unknown) {
+    fn note_unknown_writer(&mut self, source: &Source<'_>, place: &Place) -> Result<(), Failure> {
+        if detect_sql_dump(&source.head(self.context)?).is_some_and(|start| start.program == SqlProgram::Unknown) {
             self.skip("checking that a dump without an end marker is complete", place);
         }
+        Ok(())
+    }
+
+    fn restore_sql(&mut self, source: &Source<'_>, database: Option<&str>, place: &Place) -> Result<(), Failure> {
+        self.note_unknown_writer(source, place)?;
         let member = place.member.as_deref();
-        match SqlEngine::of_sql(head) {
-            Some(SqlEngine::Postgres) => self.restore_dump(&Dump::Plain(source), place),
-            Some(SqlEngine::Mysql) => mysql::rehearse(source, head, member, self.scratch, self.context, self.rehearsal),
+        match SqlEngine::of_sql(&source.head(self.context)?) {
+            Some(SqlEngine::Postgres) => self.restore_dump(&Dump::Plain(source), database, place),
+            Some(SqlEngine::Mysql) => {
+                mysql::rehearse(source, database, member, self.scratch, self.context, self.rehearsal)
+            }
             Some(SqlEngine::Sqlite) => {
                 sqlite::rehearse_dump(source, member, self.scratch, self.context, self.rehearsal)
             }
@@ -276,8 +321,8 @@ impl Restorer<'_, '_> {
         }
     }
 
-    fn restore_dump(&mut self, dump: &Dump<'_>, place: &Place) -> Result<(), Failure> {
-        postgres::rehearse(dump, place.member.as_deref(), self.scratch, self.context, self.rehearsal)
+    fn restore_dump(&mut self, dump: &Dump<'_>, database: Option<&str>, place: &Place) -> Result<(), Failure> {
+        postgres::rehearse(dump, database, place.member.as_deref(), self.scratch, self.context, self.rehearsal)
     }
 
     fn check_sqlite(&mut self, source: &Source<'_>, place: &Place) -> Result<(), Failure> {
@@ -290,6 +335,15 @@ impl Restorer<'_, '_> {
             return Err(not_possible(obstacle.message));
         }
         self.skip(obstacle.not_tried, place);
+        Ok(())
+    }
+
+    /// Among ordinary files, loading a snapshot is optional.
+    fn skip_snapshot(&mut self, what: &'static str, place: &Place) -> Result<(), Failure> {
+        if place.member.is_none() {
+            return Err(unsupported_product(&self.rehearsal.product));
+        }
+        self.skip(what, place);
         Ok(())
     }
 
@@ -315,26 +369,14 @@ impl Restorer<'_, '_> {
         }
         if is_of_unknown_product(outcome) && rehearsal.restored.iter().any(|kind| kind.what == FILE) {
             rehearsal.left_out.push("checking that no file is missing from the archive".to_owned());
-            rehearsal.left_out.push("setting owners and permissions".to_owned());
+            rehearsal.left_out.push("checking owners and permissions".to_owned());
         }
         rehearsal.left_out.push("running the programs that use the data".to_owned());
     }
 }
 
-/// Extracts the members that `select` chooses into the new `directory`, and shows all members to `observer`.
-fn extract(
-    context: &mut RehearsalContext<'_>,
-    source: &Source<'_>,
-    directory: &Path,
-    select: impl Select,
-    observer: &mut dyn Sink,
-) -> Result<Extracted, Failure> {
-    let stop = &context.options.stop;
-    let extracted = source.read(context, |archive, options, secrets| {
-        extract_files(archive, options, secrets, directory, stop, select, observer)
-    })?;
-    source.check_unchanged(extracted.archive)?;
-    Ok(extracted)
+fn unsupported_product(product: &str) -> Failure {
+    Failure::Finding(&code::REHEARSE_UNSUPPORTED, format!("backups of the product {product} cannot be restored here"))
 }
 
 fn unsupported_dump(place: &Place) -> Failure {

@@ -1,7 +1,11 @@
 //! Finds the members of an archive that are, or may contain, databases and dumps.
 
 use std::collections::BTreeMap;
+use std::fs::{DirEntry, Permissions};
+use std::io::{self, Read as _};
 use std::ops::ControlFlow;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 
 use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, SingleFile, Sink, SqlEngine,
@@ -10,10 +14,13 @@ use veritar_archive::{
 use veritar_core::{Entry, normalized, split_path, to_u64, to_usize};
 use veritar_io::Chunk;
 use veritar_probe::DumpVersions;
+use veritar_steps::SQLITE_LOGS;
 use veritar_verify::PathFilter;
 
+use crate::confinement::Watch;
 use crate::postgres::{TABLE_OF_CONTENTS, is_part_of_dump};
-use crate::sqlite::LOG_SUFFIXES;
+use crate::source::open_member;
+use crate::{Failure, input_output};
 
 /// The memory that is charged for each candidate, in addition to its path.
 const CANDIDATE_BYTES: usize = 96;
@@ -54,6 +61,49 @@ impl<'a> Survey<'a> {
         Self { checked_content, candidates, remaining_bytes: Some(max_bytes), path: None, head }
     }
 
+    /// Adds the files below `root`. It also gives their owner full access, so that they can be moved into a sandbox.
+    pub(super) fn add_tree(&mut self, root: &Path, watch: &Watch<'_>) -> Result<(), Failure> {
+        let mut pending = vec![root.to_owned()];
+        while let Some(directory) = pending.pop() {
+            watch.check()?;
+            let mut add_directory = || {
+                std::fs::set_permissions(&directory, Permissions::from_mode(0o700))?;
+                for entry in std::fs::read_dir(&directory)? {
+                    let entry = entry?;
+                    match entry.file_type()? {
+                        kind if kind.is_dir() => pending.push(entry.path()),
+                        kind if kind.is_file() => unless_too_deep(self.add_file(&entry, root))?,
+                        _ => {}
+                    }
+                }
+                Ok(())
+            };
+            unless_too_deep(add_directory()).map_err(input_output)?;
+        }
+        Ok(())
+    }
+
+    fn add_file(&mut self, entry: &DirEntry, root: &Path) -> io::Result<()> {
+        let path = entry.path();
+        std::fs::set_permissions(&path, Permissions::from_mode(0o600))?;
+        let member = path.strip_prefix(root).unwrap_or(&path).as_os_str().as_encoded_bytes();
+        if self.is_complete() && self.checked_content.matches(member) {
+            self.head.clear();
+            open_member(&path)?.take(to_u64(HEAD_BYTES)).read_to_end(&mut self.head)?;
+            self.add(member.to_vec());
+        }
+        Ok(())
+    }
+
+    /// Adds the member whose first bytes are in `self.head`.
+    fn add(&mut self, path: Vec<u8>) {
+        if let Some(candidate) = self.classify(&path) {
+            let bytes = to_u64(CANDIDATE_BYTES + path.len());
+            self.remaining_bytes = self.remaining_bytes.and_then(|remaining| remaining.checked_sub(bytes));
+            self.candidates.insert(path, candidate);
+        }
+    }
+
     pub(super) fn is_complete(&self) -> bool {
         self.remaining_bytes.is_some()
     }
@@ -79,7 +129,7 @@ impl<'a> Survey<'a> {
 
     /// Whether the member at `path` is a candidate, or is needed to restore one.
     pub(super) fn needs(&self, path: &[u8]) -> bool {
-        let databases = LOG_SUFFIXES.iter().filter_map(|suffix| path.strip_suffix(suffix.as_bytes()));
+        let databases = SQLITE_LOGS.iter().filter_map(|suffix| path.strip_suffix(suffix.as_bytes()));
         databases.chain([path]).any(|path| self.candidates.contains_key(path)) || self.belongs_to_dump(path)
     }
 
@@ -108,6 +158,11 @@ impl<'a> Survey<'a> {
             }
         }
     }
+}
+
+/// Ignores the error for a path that is too long for the system, and so for any database client.
+fn unless_too_deep(result: io::Result<()>) -> io::Result<()> {
+    result.or_else(|error| if error.kind() == io::ErrorKind::InvalidFilename { Ok(()) } else { Err(error) })
 }
 
 /// Whether a name such as `shop.dump` or `shop.sql.gpg` leads a user to expect a dump or a database.
@@ -139,12 +194,8 @@ impl Sink for Survey<'_> {
     }
 
     fn end(&mut self, _is_complete: bool) -> ControlFlow<()> {
-        if let Some(path) = self.path.take()
-            && let Some(candidate) = self.classify(&path)
-        {
-            let bytes = to_u64(CANDIDATE_BYTES + path.len());
-            self.remaining_bytes = self.remaining_bytes.and_then(|remaining| remaining.checked_sub(bytes));
-            self.candidates.insert(path, candidate);
+        if let Some(path) = self.path.take() {
+            self.add(path);
         }
         ControlFlow::Continue(())
     }

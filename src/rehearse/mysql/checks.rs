@@ -40,8 +40,9 @@ fn target_of(database: Option<&[u8]>, plan: &MysqlPlan<'_>) -> Vec<u8> {
 /// Returns a script with one line for each table. `template` takes the number and the name of the table.
 fn for_each(template: &str, tables: &[(&Key, &ClientTable)], plan: &MysqlPlan<'_>) -> Vec<u8> {
     let mut script = Vec::new();
-    for (number, ((database, name), _)) in tables.iter().enumerate() {
-        let name = [target_of(database.as_deref(), plan), backquoted(name)].join(&b'.');
+    for (number, ((database, name), table)) in tables.iter().enumerate() {
+        let history: &[u8] = if table.is_versioned { b" FOR SYSTEM_TIME ALL" } else { b"" };
+        let name = filled("{}.{}{}", &[&target_of(database.as_deref(), plan), &backquoted(name), history]);
         script.extend(filled(template, &[number.to_string().as_bytes(), &name]));
     }
     script

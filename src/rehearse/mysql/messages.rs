@@ -30,7 +30,7 @@ enum Cause {
     FullDisk,
 }
 
-fn meaning(number: u32) -> (&'static str, Cause) {
+fn meaning(number: u32, is_about_constraint: bool) -> (&'static str, Cause) {
     match number {
         1007 | 1050 | 1304 | 1359 => ("the object already exists", Cause::Dump),
         1008 | 1051 => ("an object that it drops does not exist", Cause::Dump),
@@ -53,6 +53,10 @@ fn meaning(number: u32) -> (&'static str, Cause) {
         1305 | 1630 => ("a function does not exist, as in a dump without `--routines`", Cause::DumpOrVersion),
         1356 => ("the view uses a missing table, column or function", Cause::DumpOrVersion),
         3105 => ("a row has a value for a generated column", Cause::DumpOrVersion),
+        3510 => ("a tablespace does not exist", Cause::Machine),
+        1418 => ("the binary log forbids a function, unless log_bin_trust_function_creators is on", Cause::Machine),
+        // MySQL uses 4025 for an invalid `AUTOEXTEND_SIZE`, with another SQLSTATE.
+        4025 if !is_about_constraint => ("an option of the table is invalid", Cause::DumpOrVersion),
         3819 | 4025 => ("a row violates a check constraint", Cause::DumpOrVersion),
         1115 | 1273 => ("the server lacks a character set or collation", Cause::Machine),
         1126 | 1286 | 1524 | 3185 => {
@@ -79,6 +83,8 @@ pub(super) struct ClientError {
     missing_in: Option<String>,
     /// The number is missing if the client itself refused a command.
     number: Option<u32>,
+    /// Whether the SQLSTATE is that of a violated constraint.
+    is_about_constraint: bool,
     pub(super) line: u64,
 }
 
@@ -89,11 +95,19 @@ impl ClientError {
         let (number, line) = (start.split(' ').next()?.parse().ok(), start.split_once("at line ")?.1.parse().ok()?);
         let missing =
             message.split(['\'', '.']).nth(1).filter(|_| matches!(number, Some(NO_SUCH_DATABASE | NO_SUCH_TABLE)));
-        Some(Self { missing_in: missing.map(str::to_owned), number, line })
+        Some(Self {
+            missing_in: missing.map(str::to_owned),
+            number,
+            is_about_constraint: start.contains("(23000)"),
+            line,
+        })
     }
 
     /// Explains the error at which the client has stopped loading the `script`.
     pub(super) fn explain(self, script: &Script, plan: &MysqlPlan<'_>, is_original_version: bool) -> Failure {
+        if let Some(message) = script.requirement_at(self.line) {
+            return not_possible(message);
+        }
         let outline = plan.outline;
         let is_other_database = |name: &&[u8]| outline.qualifiers.contains(*name) && !plan.databases().contains(name);
         if let Some(name) = self.missing_in.as_deref().map(str::as_bytes).filter(is_other_database) {
@@ -119,7 +133,7 @@ impl ClientError {
         let Some(number) = self.number else {
             return Failure::Finding(&code::REHEARSE_UNCONFIRMED, format!("the client could not run {subject}"));
         };
-        let (meaning, cause) = meaning(number);
+        let (meaning, cause) = meaning(number, self.is_about_constraint);
         let message = format!("{subject} failed: {meaning} (error {number})");
         match cause {
             Cause::FullDisk => Failure::InputOutput("the work directory is full; choose another --work-dir".to_owned()),

@@ -17,25 +17,25 @@ use veritar_core::{code, escaped_short};
 
 use crate::confinement::{Confinement, Input, Lines, Scratch, Watch};
 use crate::counts::{report_differences, report_figures};
-use crate::plan::{MysqlPlan, filled};
+use crate::plan::{MysqlPlan, account_name, filled};
 use crate::script::{DEFAULT_DATABASE, warn_about_skipped_rows};
 use crate::source::Source;
 use crate::{Failure, Rehearsal, RehearsalContext, listed};
 use header::Header;
 use installation::Installation;
 use messages::{ClientOutput, END_QUERY, FirstError};
-use server::Server;
+use server::{CREATE_OBSERVER, Server};
 
-/// Restores the dump that begins with `head`. `member` is its path in the archive, unless it is the archive itself.
+/// Restores a dump. `member` is its path in the archive, unless it is the archive itself.
 pub(crate) fn rehearse(
     source: &Source<'_>,
-    head: &[u8],
+    database: Option<&str>,
     member: Option<&str>,
     scratch: &Scratch,
     context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
-    let (options, header) = (context.options, Header::read(head));
+    let (options, header) = (context.options, Header::read(&source.head(context)?));
     let installation = Installation::choose(header.version)?;
     let is_original_version = header.version.is_some_and(|original| original.series() == installation.version.series());
     if let Some(original) = header.version.filter(|_| !is_original_version) {
@@ -46,10 +46,13 @@ pub(crate) fn rehearse(
     }
     let confinement = Confinement::new(scratch, &installation.paths(), options, rehearsal)?;
 
-    let outline =
-        rehearsal.rehearsal_only_step("read the dump", || source.client_outline(SqlEngine::Mysql, context))?;
-    let plan = MysqlPlan::new(&outline, header.database.as_deref(), b"veritar_rehearsal");
-    let definers = outline.definers.iter().map(|account| escaped_short(&[&*account.user, &account.host].join(&b'@')));
+    let outline = rehearsal.step("read the dump", || source.client_outline(SqlEngine::Mysql, context))?;
+    let plan = MysqlPlan::new(&outline, header.database.as_deref(), wanted_name(database, header.database.as_deref()));
+    rehearsal.check_overwritten(outline.overwritten_table.as_deref(), options);
+    let settings: Vec<String> = plan.settings().into_iter().map(|setting| setting.assignment).collect();
+    rehearsal.add_prerequisites("setting", settings.clone());
+    rehearsal.add_prerequisites("tablespace", outline.tablespaces.iter().map(|name| escaped_short(name)).collect());
+    let definers = outline.definers.iter().map(account_name);
     rehearsal.add_prerequisites("definer", definers.filter(|account| account != "root@localhost").collect());
     if plan.skipped_tables().next().is_some() {
         rehearsal.leave_out("the rows of tables that are stored elsewhere");
@@ -57,16 +60,19 @@ pub(crate) fn rehearse(
     rehearsal.add_engine(&installation.version.to_string());
 
     let watch = Watch::restoring(options, rehearsal);
-    let mut server = rehearsal.step("start the server", || Server::create(&installation, &confinement, &watch))?;
+    let server =
+        rehearsal.step("start the server", || Server::create(&installation, &confinement, &settings, &watch))?;
+    outline.tablespaces.iter().try_for_each(|name| server.create_tablespace(name, &watch))?;
     let script = plan.script();
     let (mut output, mut errors) = (Lines::new(ClientOutput::new(&outline)), Lines::<FirstError>::default());
     let feed = |input: Input<'_>| {
         let written = script.write(input, |editor| source.stream_text(context, &watch, editor))?;
+        let ending = filled(&[END_QUERY, CREATE_OBSERVER].concat(), &[outline.delimiter.as_slice(); 5]);
         // If the client has stopped reading, the answer is missing.
-        let _ = written.and_then(|()| input.write_all(&filled(END_QUERY, &[&outline.delimiter, &outline.delimiter])));
+        let _ = written.and_then(|()| input.write_all(&ending));
         Ok(())
     };
-    let client = server.client().arguments(["--show-warnings"]);
+    let client = server.loading_client();
     let exit_code =
         rehearsal.step("load the dump", || confinement.run(client, &watch, feed, &mut output, &mut errors))?;
     if let Some(error) = errors.finish().0 {
@@ -76,9 +82,6 @@ pub(crate) fn rehearse(
     let earlier_errors = rehearsal.error_count();
     output.finish().report(exit_code, rehearsal)?;
     let watch = Watch::checking(options);
-    if plan.needs_unused_server() {
-        server = server.without_passwords(&watch)?;
-    }
     let counts = rehearsal.rehearsal_only_step("count the rows", || checks::count_rows(&plan, &server, &watch))?;
     report_differences(&counts, rehearsal);
     checks::query_views(&plan, &server, &watch, is_original_version, rehearsal)?;
@@ -91,17 +94,21 @@ pub(crate) fn rehearse(
     Ok(())
 }
 
+fn wanted_name<'n>(given: Option<&'n str>, original: Option<&'n [u8]>) -> &'n [u8] {
+    given.map(str::as_bytes).or(original).unwrap_or(DEFAULT_DATABASE.as_bytes())
+}
+
 /// Writes the script for a real restore.
 pub(crate) fn write_script(
     source: &Source<'_>,
-    head: &[u8],
     database: Option<&str>,
     context: &mut RehearsalContext<'_>,
     out: Input<'_>,
     warn: &dyn Fn(&str),
 ) -> Result<std::io::Result<()>, Failure> {
-    let (outline, original) = (source.client_outline(SqlEngine::Mysql, context)?, Header::read(head).database);
-    let wanted = database.map(str::as_bytes).or(original.as_deref()).unwrap_or(DEFAULT_DATABASE.as_bytes());
+    let (outline, original) =
+        (source.client_outline(SqlEngine::Mysql, context)?, Header::read(&source.head(context)?).database);
+    let wanted = wanted_name(database, original.as_deref());
     let watch = Watch::checking(context.options);
     let plan = MysqlPlan::new(&outline, original.as_deref(), wanted);
     if database.is_some() && !plan.databases().contains(wanted) {

@@ -6,13 +6,17 @@ use std::path::Path;
 use std::process::ChildStdin;
 use std::sync::mpsc::{self, TryRecvError};
 
+use veritar_steps::Client;
+
 use super::header::Product;
 use super::installation::Installation;
 use crate::confinement::{Confined, Confinement, Input, Invocation, Streams, Tail, Watch, input_of, no_input};
+use crate::plan::{backquoted, filled};
 use crate::{Failure, not_possible};
 
 /// The data is thrown away, so it need not survive a crash. Only one of the two products knows each `loose` option.
-const STORAGE_OPTIONS: [&str; 6] = [
+const STORAGE_OPTIONS: [&str; 7] = [
+    "--sync-binlog=0",
     "--innodb-flush-method=nosync",
     "--innodb-flush-log-at-trx-commit=0",
     "--innodb-doublewrite=0",
@@ -20,39 +24,29 @@ const STORAGE_OPTIONS: [&str; 6] = [
     "--loose-debug-no-sync",
     "--skip-name-resolve",
 ];
-const SERVER_OPTIONS: [&str; 8] = [
-    "--skip-networking",
-    "--loose-mysqlx=0",
-    "--skip-log-bin",
-    "--performance-schema=0",
-    "--event-scheduler=OFF",
-    "--max-allowed-packet=1G",
-    "--character-set-server=utf8mb4",
-    "--pid-file=pid",
-];
-const CLIENT_OPTIONS: [&str; 7] = [
-    "--user=root",
-    "--protocol=socket",
-    "--socket=socket",
-    "--batch",
-    "--skip-column-names",
-    "--max-allowed-packet=1G",
-    "--default-character-set=utf8mb4",
-];
+/// These options isolate the server. Otherwise it has the vendor's defaults, apart from what the plan requires.
+const SERVER_OPTIONS: [&str; 4] = ["--skip-networking", "--loose-mysqlx=0", "--event-scheduler=OFF", "--pid-file=pid"];
+const CLIENT_OPTIONS: [&str; 4] = ["--protocol=socket", "--socket=socket", "--batch", "--skip-column-names"];
+
+/// The account for veritar's own queries, because a dump of all databases replaces the others. The statements follow
+/// the dump, and each takes its delimiter. They must not commit a transaction that the dump has left open.
+pub(super) const CREATE_OBSERVER: &str = "ROLLBACK{}\nCREATE USER veritar_rehearsal@localhost{}\nGRANT SELECT, EXECUTE, SHOW VIEW ON *.* TO veritar_rehearsal@localhost{}\n";
+const QUERY_OPTIONS: [&str; 4] = ["--user=veritar_rehearsal", "--force", "--raw", "--default-character-set=utf8mb4"];
 
 /// A running server. Dropping it kills it.
 pub(super) struct Server<'a> {
     installation: &'a Installation,
     confinement: &'a Confinement,
-    process: Confined,
+    _process: Confined,
     /// Closing this pipe shuts the server down.
-    control: ChildStdin,
+    _control: ChildStdin,
 }
 
 impl<'a> Server<'a> {
     pub(super) fn create(
         installation: &'a Installation,
         confinement: &'a Confinement,
+        settings: &[String],
         watch: &Watch<'_>,
     ) -> Result<Self, Failure> {
         let options: &[&str] = match installation.version.product {
@@ -64,20 +58,20 @@ impl<'a> Server<'a> {
         if confinement.run(install, watch, no_input, &mut io::sink(), &mut errors)? != 0 {
             return Err(did_not_start(installation, &errors));
         }
-        Self::start(installation, confinement, None, watch)
+        Self::start(installation, confinement, settings, watch)
     }
 
     fn start(
         installation: &'a Installation,
         confinement: &'a Confinement,
-        option: Option<&str>,
+        settings: &[String],
         watch: &Watch<'_>,
     ) -> Result<Self, Failure> {
         let home = confinement.home();
         let server = with_data(installation, &installation.server, confinement)
             .arguments([path_option("--socket=", &home.join("socket")), path_option("--secure-file-priv=", &home)])
             .arguments(SERVER_OPTIONS)
-            .arguments(option)
+            .arguments(settings.iter().map(|assignment| format!("--{assignment}")))
             .until_input_ends("TERM");
         // For the second trigger of a table, MariaDB copies a file together with its owner.
         let server = match installation.version.product {
@@ -98,7 +92,7 @@ impl<'a> Server<'a> {
         });
         loop {
             match receiver.try_recv() {
-                Ok(Ok(())) => return Ok(Self { installation, confinement, process, control }),
+                Ok(Ok(())) => return Ok(Self { installation, confinement, _process: process, _control: control }),
                 Ok(Err(startup)) => return Err(did_not_start(installation, &startup)),
                 Err(TryRecvError::Disconnected) => return Err(did_not_start(installation, &Tail::default())),
                 Err(TryRecvError::Empty) => watch.pause()?,
@@ -106,14 +100,20 @@ impl<'a> Server<'a> {
         }
     }
 
-    /// Starts the server again, so that veritar can log in although the dump has replaced the accounts.
-    pub(super) fn without_passwords(mut self, watch: &Watch<'_>) -> Result<Self, Failure> {
-        drop(self.control);
-        self.process.wait(watch)?;
-        Self::start(self.installation, self.confinement, Some("--skip-grant-tables"), watch)
+    /// If this fails, the script reports that the tablespace is missing.
+    pub(super) fn create_tablespace(&self, name: &[u8], watch: &Watch<'_>) -> Result<(), Failure> {
+        let statement = filled("SET NAMES utf8mb4; CREATE TABLESPACE {};", &[&backquoted(name)]);
+        self.confinement
+            .run(self.loading_client(), watch, input_of(&statement), &mut io::sink(), &mut io::sink())
+            .map(drop)
     }
 
-    pub(super) fn client(&self) -> Invocation {
+    /// Prepares to run the client as the restore step does.
+    pub(super) fn loading_client(&self) -> Invocation {
+        self.client().arguments(Client::Mysql.arguments()).arguments(["--user=root", "--show-warnings"])
+    }
+
+    fn client(&self) -> Invocation {
         self.installation.invoke(&self.installation.client).arguments(CLIENT_OPTIONS)
     }
 
@@ -125,9 +125,7 @@ impl<'a> Server<'a> {
         output: Input<'_>,
         errors: Input<'_>,
     ) -> Result<(), Failure> {
-        self.confinement
-            .run(self.client().arguments(["--force", "--raw"]), watch, input_of(script), output, errors)
-            .map(drop)
+        self.confinement.run(self.client().arguments(QUERY_OPTIONS), watch, input_of(script), output, errors).map(drop)
     }
 }
 

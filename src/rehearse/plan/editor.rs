@@ -14,6 +14,15 @@ pub(super) enum Edit {
         before: Vec<u8>,
         after: Vec<u8>,
     },
+    /// Wraps a short statement, and repeats it after the epilogue with another beginning.
+    RepeatAtEnd {
+        before: Vec<u8>,
+        before_repeat: Vec<u8>,
+        after: Vec<u8>,
+    },
+    /// Runs a `GRANT` again without its `GRANTED BY`, if the server refuses that grantor. Since PostgreSQL 16, no
+    /// superuser but the first one can be a grantor as such, and that role can have any name.
+    RetryWithoutGrantor,
     /// Puts this quoted name in the place of the one after the keyword `DATABASE`.
     RenameDatabase(Vec<u8>),
     /// Gives a `CREATE EVENT` the status `DISABLE`.
@@ -32,11 +41,13 @@ pub(crate) struct Editor<'a> {
     offset: u64,
     /// The start of the statement that is being rewritten.
     held: Option<Vec<u8>>,
+    /// The statements that follow the epilogue.
+    repeated: Vec<u8>,
 }
 
 impl<'a> Editor<'a> {
     pub(super) fn new(edits: &'a [(Range<u64>, Edit)], out: &'a mut (dyn Write + Send)) -> Self {
-        Self { edits, out, result: Ok(()), offset: 0, held: None }
+        Self { edits, out, result: Ok(()), offset: 0, held: None, repeated: Vec::new() }
     }
 
     pub(super) fn emit(&mut self, bytes: &[u8]) {
@@ -48,7 +59,7 @@ impl<'a> Editor<'a> {
     /// `ending` is edited as if it were a part of the dump.
     pub(super) fn finish(mut self, ending: &[u8], epilogue: &[u8]) -> io::Result<()> {
         self.write_all(ending)?;
-        self.emit(epilogue);
+        self.emit(&[epilogue, &self.repeated].concat());
         self.result.and_then(|()| self.out.flush())
     }
 
@@ -56,6 +67,13 @@ impl<'a> Editor<'a> {
     fn apply(&mut self, position: &Range<u64>, edit: &Edit, piece: &[u8]) {
         let is_first = self.offset == position.start;
         let is_last = self.offset + to_u64(piece.len()) >= position.end;
+        let is_short = position.end - position.start <= to_u64(MAX_HELD_BYTES);
+        if let Edit::RepeatAtEnd { before_repeat, after, .. } = edit
+            && is_short
+        {
+            self.repeated.extend(before_repeat.iter().filter(|_| is_first).chain(piece));
+            self.repeated.extend(after.iter().chain(b"\n").filter(|_| is_last));
+        }
         match edit {
             Edit::Replace(text) => {
                 if is_first {
@@ -63,7 +81,7 @@ impl<'a> Editor<'a> {
                 }
                 self.emit(&b"\n".repeat(memchr::memchr_iter(b'\n', piece).count()));
             }
-            Edit::Wrap { before, after } => {
+            Edit::Wrap { before, after } | Edit::RepeatAtEnd { before, after, .. } => {
                 if is_first {
                     self.emit(before);
                 }
@@ -73,6 +91,8 @@ impl<'a> Editor<'a> {
                 }
             }
             Edit::RenameDatabase(name) => self.rewrite_start(piece, is_first, is_last, |start| renamed(start, name)),
+            Edit::RetryWithoutGrantor if is_short => self.rewrite_start(piece, is_first, is_last, retried),
+            Edit::RetryWithoutGrantor => self.emit(piece),
             Edit::DisableEvent => self.rewrite_start(piece, is_first, is_last, disabled),
         }
         if is_last {
@@ -139,6 +159,14 @@ fn renamed(statement: &[u8], name: &[u8]) -> Vec<u8> {
         start += word.len() + 1;
     }
     [b"NOT_RENAMED ", statement].concat()
+}
+
+fn retried(statement: &[u8]) -> Vec<u8> {
+    const RETRY: &str = "DO $veritar$ BEGIN {} EXCEPTION WHEN insufficient_privilege THEN {}; END $veritar$;";
+    match memchr::memmem::rfind(statement, b" GRANTED BY ") {
+        Some(clause) => super::filled(RETRY, &[statement, &statement[..clause]]),
+        None => statement.to_vec(),
+    }
 }
 
 /// The optional status stands between the schedule and `COMMENT` or `DO`. If that place cannot be found, the result is

@@ -6,19 +6,25 @@
 //! ```
 //! The script depends only on the dump. Whatever depends on the server is decided by SQL in the script, so veritar
 //! never connects to a user's server, and a rehearsal runs the same statements as a real restore.
+//!
+//! The preamble checks all *requirements* before it changes anything. A rehearsal changes a default setting of its
+//! server only to meet one of them, and reports that setting.
 
 mod editor;
 mod mysql;
+mod mysql_definers;
 mod postgres;
+mod postgres_requirements;
 mod sql;
 
 use std::io::{self, Write};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use editor::Edit;
 
 pub(crate) use editor::Editor;
 pub(crate) use mysql::MysqlPlan;
+pub(crate) use mysql_definers::account_name;
 pub(crate) use postgres::{PostgresPlan, Purpose};
 pub(crate) use sql::{backquoted, filled, quoted_name, quoted_text};
 
@@ -26,6 +32,8 @@ pub(crate) use sql::{backquoted, filled, quoted_name, quoted_text};
 #[derive(Default)]
 pub(crate) struct Script {
     preamble: Vec<u8>,
+    /// The lines of the preamble that check each requirement, and its message.
+    requirements: Vec<(RangeInclusive<u64>, String)>,
     /// The edits by their positions in the dump, in order. None changes the number of lines.
     edits: Vec<(Range<u64>, Edit)>,
     /// The outline reader appends this text to the dump to complete its last statement. The edits also apply to it.
@@ -50,6 +58,22 @@ impl Script {
 
     /// Converts the number of a line in the script to its number in the dump. The result is 0 for the preamble.
     pub(crate) fn line_in_dump(&self, line: u64) -> u64 {
-        line.saturating_sub(veritar_core::to_u64(memchr::memchr_iter(b'\n', &self.preamble).count()))
+        line.saturating_sub(self.preamble_lines())
+    }
+
+    /// Returns the message of the requirement that this line of the script checks.
+    pub(crate) fn requirement_at(&self, line: u64) -> Option<&str> {
+        self.requirements.iter().find(|(lines, _)| lines.contains(&line)).map(|(_, message)| message.as_str())
+    }
+
+    /// Adds the `statements` that stop the script with `message`.
+    fn add_requirement(&mut self, statements: &[u8], message: String) {
+        let first = self.preamble_lines() + 1;
+        self.preamble.extend(statements);
+        self.requirements.push((first..=self.preamble_lines(), message));
+    }
+
+    fn preamble_lines(&self) -> u64 {
+        veritar_core::to_u64(memchr::memchr_iter(b'\n', &self.preamble).count())
     }
 }

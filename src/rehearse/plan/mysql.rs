@@ -7,34 +7,44 @@
 
 use std::collections::BTreeSet;
 
-use veritar_core::hex;
-use veritar_probe::{Account, ClientOutline};
+use veritar_core::{escaped_short, hex};
+use veritar_probe::ClientOutline;
 
 use super::{Edit, Script, backquoted, filled};
 
-/// Finds a database with any content that fulfils a condition. The invalid `sql_mode` prints the message. If the client
-/// was told to continue after errors, it then loses its connection.
+/// Finds a database with any content that fulfils a condition.
 const GUARD: &str = "SET @used = (SELECT MIN(name) FROM (
     SELECT CONVERT(table_schema USING utf8mb4) AS name FROM information_schema.tables
     UNION SELECT CONVERT(routine_schema USING utf8mb4) FROM information_schema.routines
     UNION SELECT CONVERT(event_schema USING utf8mb4) FROM information_schema.events) AS used
     WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys') AND ({}));
-SET sql_mode = IF(@used IS NULL, @@sql_mode,
-    CONCAT('the dump could overwrite the database ', @used, '; use a server without it'));
-SET @step = IF(@used IS NULL, 'DO 0', CONCAT('KILL ', CONNECTION_ID()));
+SET @problem = CONCAT('the dump could overwrite the database ', @used, '; use a server without it');
 ";
-const SYSTEM_DATABASES: [&[u8]; 4] = [b"information_schema", b"mysql", b"performance_schema", b"sys"];
-const RUN_STEP: &str = "PREPARE step FROM @step; EXECUTE step;\n";
+/// The invalid `sql_mode` prints the problem, up to its first comma. If the client was told to continue after errors,
+/// it then loses its connection.
+const STOP_AT_PROBLEM: &str = "SET sql_mode = IF(@problem IS NULL, @@sql_mode, @problem);
+SET @step = IF(@problem IS NULL, 'DO 0', CONCAT('KILL ', CONNECTION_ID()));
+PREPARE step FROM @step; EXECUTE step;
+";
+pub(super) const SYSTEM_DATABASES: [&[u8]; 4] = [b"information_schema", b"mysql", b"performance_schema", b"sys"];
+pub(super) const RUN_STEP: &str = "PREPARE step FROM @step; EXECUTE step;\n";
 
-/// The server matches a login with the most specific account. A locked `app@localhost` would so lock out `app@'%'`.
-const CREATE_DEFINER: &str = "SET @user = {}, @host = {};
-SET @account = CONCAT(QUOTE(@user), '@', QUOTE(@host));
-SET @is_new = NOT EXISTS (SELECT 1 FROM mysql.user WHERE HEX(user) = HEX(@user) AND (HEX(host) = HEX(LOWER(@host))
-    OR (@host <> '%' AND (host NOT IN ('localhost', '127.0.0.1', '::1') OR @host IN ('localhost', '127.0.0.1', '::1')))));
-SET @step = IF(@is_new, CONCAT('CREATE USER ', @account, ' IDENTIFIED BY ',
-    QUOTE(CONCAT('Aa-', SHA2(CONCAT(UUID(), RAND()), 224))), ' ACCOUNT LOCK'), 'DO 0');
-";
-const GRANT_TO_DEFINER: &str = "SET @step = IF(@is_new, CONCAT('GRANT ALL ON ', {}, '.* TO ', @account), 'DO 0');\n";
+const HAS_TABLES: &str = "EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = {})
+    OR EXISTS (SELECT 1 FROM information_schema.routines WHERE routine_schema = {})";
+/// mysqldump leaves out the general tablespaces. MariaDB skips this comment, and ignores the tablespace of a table.
+const HAS_TABLESPACE: &str =
+    "TRUE /*!80003 AND EXISTS (SELECT 1 FROM information_schema.innodb_tablespaces WHERE HEX(name) = HEX({})) */";
+
+/// The smallest default of `max_allowed_packet` among current servers, which is that of MariaDB.
+const DEFAULT_PACKET_BYTES: u64 = 16 << 20;
+
+/// A setting of the server that a dump needs.
+pub(crate) struct Setting {
+    /// The name and the value, as in an option file.
+    pub(crate) assignment: String,
+    /// SQL that is true if the server needs no change.
+    condition: String,
+}
 
 /// How the names of the restored databases relate to the original ones.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,6 +60,8 @@ pub(crate) struct MysqlPlan<'o> {
     pub(crate) outline: &'o ClientOutline,
     /// The database for the statements before the first `USE`, if there are any.
     pub(crate) initial_database: Option<Vec<u8>>,
+    /// The name of the database in the header of the dump.
+    pub(super) original: Option<Vec<u8>>,
     naming: Naming,
 }
 
@@ -57,8 +69,11 @@ impl<'o> MysqlPlan<'o> {
     /// `original` is the name of the database in the header of the dump. It overrules `wanted` if definitions refer to
     /// it, because they would otherwise use the live database.
     pub(crate) fn new(outline: &'o ClientOutline, original: Option<&[u8]>, wanted: &[u8]) -> Self {
-        let is_referred_to =
-            |name: &&[u8]| outline.expected_databases.contains(*name) || outline.qualifiers.contains(*name);
+        let is_referred_to = |name: &&[u8]| {
+            [&outline.expected_databases, &outline.qualifiers, &outline.parent_databases]
+                .iter()
+                .any(|names| names.contains(*name))
+        };
         let name = original.filter(is_referred_to).unwrap_or(wanted);
         let naming = match original {
             _ if !outline.uses_initial_database => Naming::Original,
@@ -69,7 +84,32 @@ impl<'o> MysqlPlan<'o> {
             }
             _ => Naming::Unknown,
         };
-        Self { outline, initial_database: outline.uses_initial_database.then(|| name.to_vec()), naming }
+        Self {
+            outline,
+            initial_database: outline.uses_initial_database.then(|| name.to_vec()),
+            original: original.map(<[u8]>::to_vec),
+            naming,
+        }
+    }
+
+    /// Returns the new database, if the restore is a copy.
+    pub(super) fn copy(&self) -> Option<&[u8]> {
+        self.initial_database.as_deref().filter(|_| self.naming != Naming::Original)
+    }
+
+    /// Returns the settings that the dump needs, and that a server may lack by default.
+    pub(crate) fn settings(&self) -> Vec<Setting> {
+        let mut settings = Vec::new();
+        if self.outline.has_undeclared_function {
+            let condition = "NOT @@log_bin OR @@log_bin_trust_function_creators".to_owned();
+            settings.push(Setting { assignment: "log_bin_trust_function_creators=1".to_owned(), condition });
+        }
+        let bytes = self.outline.max_statement_bytes;
+        if bytes >= DEFAULT_PACKET_BYTES {
+            let assignment = format!("max_allowed_packet={}", (bytes + 1).next_power_of_two());
+            settings.push(Setting { assignment, condition: format!("@@max_allowed_packet > {bytes}") });
+        }
+        settings
     }
 
     pub(crate) fn databases(&self) -> BTreeSet<&[u8]> {
@@ -77,7 +117,7 @@ impl<'o> MysqlPlan<'o> {
     }
 
     /// Whether the dump may change accounts or any database, so that only a server without data is safe.
-    pub(crate) fn needs_unused_server(&self) -> bool {
+    fn needs_unused_server(&self) -> bool {
         // The encoding of a name that is not UTF-8 is unknown, so it cannot be compared.
         self.outline.may_change_anything
             || self.written_names().any(|name| name.eq_ignore_ascii_case(b"mysql") || str::from_utf8(name).is_err())
@@ -89,11 +129,20 @@ impl<'o> MysqlPlan<'o> {
 
     /// Returns the databases that the definitions in a copy name, apart from the restored ones and the server's own.
     pub(crate) fn outside_databases(&self) -> Vec<&[u8]> {
+        let names = self.outline.qualifiers.union(&self.outline.parent_databases);
+        self.only_outside(names.filter(|_| self.naming != Naming::Original))
+    }
+
+    /// Returns the other databases that views read.
+    pub(super) fn viewed_databases(&self) -> Vec<&[u8]> {
+        self.only_outside(self.outline.view_qualifiers.iter())
+    }
+
+    fn only_outside<'n>(&self, names: impl Iterator<Item = &'n Vec<u8>>) -> Vec<&'n [u8]> {
         let restored = self.databases();
         let is_outside = |name: &&[u8]| {
             !restored.contains(name) && !SYSTEM_DATABASES.iter().any(|known| name.eq_ignore_ascii_case(known))
         };
-        let names = self.outline.qualifiers.iter().filter(|_| self.naming != Naming::Original);
         names.map(Vec::as_slice).filter(is_outside).collect()
     }
 
@@ -125,12 +174,33 @@ impl<'o> MysqlPlan<'o> {
         filled("LOWER(name) COLLATE utf8mb4_bin IN ({})", &[&names.join(&b',')])
     }
 
+    fn add_requirements(&self, script: &mut Script) {
+        for Setting { assignment, condition } in self.settings() {
+            require(script, condition.as_bytes(), format!("the dump needs a setting; run SET GLOBAL {assignment}"));
+        }
+        for name in &self.outline.tablespaces {
+            let message =
+                format!("the dump needs a tablespace; run CREATE TABLESPACE {}", escaped_short(&backquoted(name)));
+            require(script, &filled(HAS_TABLESPACE, &[&literal(name)]), message);
+        }
+        for name in self.viewed_databases() {
+            let (quoted, name) = (literal(name), escaped_short(name));
+            let message =
+                format!("views in the dump use the database {name}; restore that one first or dump both together");
+            require(script, &filled(HAS_TABLES, &[&quoted, &quoted]), message);
+        }
+        self.require_view_definers(script);
+    }
+
     pub(crate) fn script(&self) -> Script {
         // An option file can select a database. `information_schema` is read-only.
-        let mut sql = b"USE information_schema;\nSET NAMES utf8mb4;\n".to_vec();
-        sql.extend(filled(GUARD, &[&self.guarded_databases()]));
-        sql.extend(RUN_STEP.as_bytes());
+        let mut script =
+            Script { preamble: b"USE information_schema;\nSET NAMES utf8mb4;\n".to_vec(), ..Script::default() };
+        script.preamble.extend(filled(GUARD, &[&self.guarded_databases()]));
+        script.preamble.extend(STOP_AT_PROBLEM.as_bytes());
+        self.add_requirements(&mut script);
 
+        let sql = &mut script.preamble;
         // Only `mysqldump --databases` states the character set of a database. Its tables are the best evidence, but a
         // guess that is too narrow would make routines reject their arguments.
         let charset =
@@ -138,7 +208,7 @@ impl<'o> MysqlPlan<'o> {
         for name in self.outline.expected_databases.iter().chain(&self.initial_database) {
             sql.extend(filled("CREATE DATABASE IF NOT EXISTS {} CHARACTER SET {};\n", &[&backquoted(name), charset]));
         }
-        self.outline.definers.iter().for_each(|account| self.add_definer(&mut sql, account));
+        self.provide_definers(sql);
         sql.extend(self.initial_database.iter().flat_map(|name| filled("USE {};\n", &[&backquoted(name)])));
 
         // An event would run at once, and could purge the old rows for which the backup is being restored.
@@ -151,22 +221,20 @@ impl<'o> MysqlPlan<'o> {
         if self.outline.databases.contains(&b"mysql"[..]) {
             epilogue.extend(filled("{}\nFLUSH PRIVILEGES{}\n", &[&self.outline.delimiter, &self.outline.delimiter]));
         }
-        Script { preamble: sql, edits, ending: b"", epilogue }
-    }
-
-    fn add_definer(&self, sql: &mut Vec<u8>, account: &Account) {
-        sql.extend(filled(CREATE_DEFINER, &[&literal(&account.user), &literal(&account.host)]));
-        sql.extend(RUN_STEP.as_bytes());
-        for database in self.databases().into_iter().filter(|name| *name != b"mysql") {
-            sql.extend(filled(GRANT_TO_DEFINER, &[&literal(&backquoted(database))]));
-            sql.extend(RUN_STEP.as_bytes());
-        }
+        Script { edits, epilogue, ..script }
     }
 }
 
+/// Stops the script with `message` unless `condition` holds.
+pub(super) fn require(script: &mut Script, condition: &[u8], message: String) {
+    let values = [condition, &literal(message.as_bytes()), STOP_AT_PROBLEM.as_bytes()];
+    let statements = filled("SET @problem = IF({}, NULL, {});\n{}", &values);
+    script.add_requirement(&statements, message);
+}
+
 /// Returns a string that means the same in every `sql_mode`.
-fn literal(text: &[u8]) -> Vec<u8> {
-    match text.iter().all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'\'' | b'\\')) {
+pub(super) fn literal(text: &[u8]) -> Vec<u8> {
+    match text.iter().all(|byte| matches!(byte, b' '..=b'~') && !matches!(byte, b'\'' | b'\\')) {
         true => filled("'{}'", &[text]),
         false => format!("CONVERT(X'{}' USING utf8mb4)", hex(text)).into_bytes(),
     }

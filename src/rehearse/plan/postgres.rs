@@ -12,13 +12,14 @@ use super::{Edit, Script, filled, quoted_name, quoted_text};
 /// A dump can be converted to these encodings, but no database can have them.
 const CLIENT_ENCODINGS: [&str; 7] = ["BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC"];
 /// Every server has these databases. The script starts in the last one.
-const INITIAL_DATABASES: [&[u8]; 2] = [b"template1", b"postgres"];
+pub(super) const INITIAL_DATABASES: [&[u8]; 2] = [b"template1", b"postgres"];
 
 const REFUSE_USED_SERVER: &str = r"\connect {}
 DO $$ BEGIN
     IF EXISTS (SELECT FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1'))
         OR EXISTS (SELECT FROM pg_stat_user_tables) OR EXISTS (SELECT FROM pg_largeobject_metadata)
-    THEN RAISE 'this server already has data; restore this dump into a new server'; END IF;
+    THEN RAISE 'this server already has data; restore this dump into a new server'
+        USING HINT = 'Even an empty database counts, such as the one that a container image creates.'; END IF;
 END $$;
 ";
 const REFUSE_USED_NAME: &str = "DO $veritar$ BEGIN
@@ -27,17 +28,15 @@ const REFUSE_USED_NAME: &str = "DO $veritar$ BEGIN
         USING HINT = 'If a failed restore has left it behind, drop it.'; END IF;
 END $veritar$;
 ";
-/// pg_cron can only be created in the one database that its setting names.
-const REQUIRE_CRON_DATABASE: &str = "DO $veritar$ DECLARE wanted text := {}; BEGIN
-    IF current_setting('cron.database_name', true) IS DISTINCT FROM wanted
-    THEN RAISE 'the dump needs pg_cron; preload it, set cron.database_name to %, and restart', wanted; END IF;
-END $veritar$;
-";
 const CREATE_TABLESPACE: &str = "SELECT {} WHERE (pg_stat_file({}, true)).isdir
     AND NOT EXISTS (SELECT FROM pg_tablespace WHERE spcname = {}) \\gexec\n";
 const IF_TABLESPACE: &str =
     "DO $veritar$ BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_tablespace WHERE spcname = {}) THEN ";
 const ELSE_DEFAULT_TABLESPACE: &str = " ELSE SET default_tablespace = ''; END IF; END $veritar$;";
+const IF_USER: &str = "DO $veritar$ BEGIN IF session_user {} {} THEN ";
+const ELSE_KEEP_USER: &str =
+    " ELSE RAISE WARNING 'the role % runs the restore, so it keeps its password and privileges', session_user;";
+const END_IF: &str = " END IF; END $veritar$;";
 const NO_TRANSACTION_TIMEOUT: &str =
     "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name = 'transaction_timeout';";
 /// A dump makes a database read-only before it loads the content, if the original one was.
@@ -64,7 +63,8 @@ END $$;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Restore,
-    /// The script continues after errors of the dump, and never uses the directories of tablespaces.
+    /// The script continues after an error of the dump, so that the report of the failure is complete. It also never
+    /// uses the directories of tablespaces, which belong to this machine.
     Rehearsal,
 }
 
@@ -113,18 +113,15 @@ impl<'o> PostgresPlan<'o> {
     }
 
     pub(crate) fn script(&self, purpose: Purpose) -> Script {
-        let mut preamble = b"\\set ON_ERROR_STOP on\n\\set AUTOCOMMIT on\n\\out /dev/null\n".to_vec();
-        self.add_guards(&mut preamble);
-        if let Some(name) = &self.database
-            && purpose == Purpose::Restore
-            && self.outline.extensions.contains(&b"pg_cron"[..])
-        {
-            preamble.extend(filled(REQUIRE_CRON_DATABASE, &[&quoted_text(name)]));
-        }
+        let start = b"\\set ON_ERROR_STOP on\n\\set AUTOCOMMIT on\n\\out /dev/null\n";
+        let mut script = Script { preamble: start.to_vec(), ending: OutlineReader::ENDING, ..Script::default() };
+        self.add_guards(&mut script.preamble);
+        self.add_requirements(&mut script);
+        let preamble = &mut script.preamble;
         preamble.extend(include_bytes!("postgres.sql"));
-        self.add_roles(&mut preamble);
-        self.add_tablespaces(&mut preamble, purpose);
-        self.add_databases(&mut preamble);
+        self.add_roles(preamble);
+        self.add_tablespaces(preamble, purpose);
+        self.add_databases(preamble);
         if purpose == Purpose::Rehearsal {
             preamble.extend(b"\\set ON_ERROR_STOP off\n\\out\n");
         }
@@ -139,7 +136,7 @@ impl<'o> PostgresPlan<'o> {
         }
         let adjustments = self.outline.adjustments.iter();
         let edits = adjustments.filter_map(|(position, adjustment)| Some((position.clone(), self.edit(adjustment)?)));
-        Script { preamble, edits: edits.collect(), ending: OutlineReader::ENDING, epilogue }
+        Script { edits: edits.collect(), epilogue, ..script }
     }
 
     fn add_guards(&self, sql: &mut Vec<u8>) {
@@ -165,7 +162,12 @@ impl<'o> PostgresPlan<'o> {
             } else {
                 "never"
             };
-            sql.extend(filled("SELECT pg_temp.provide_role({}, '{}');\n", &[&quoted_text(role), superuser.as_bytes()]));
+            // A database with another encoding than its server still has the server's bytes for a role.
+            let name = match !role.is_ascii() && self.encoding() != "UTF8" && str::from_utf8(role).is_ok() {
+                true => format!("convert_from('\\x{}', 'SQL_ASCII')::name", veritar_core::hex(role)).into_bytes(),
+                false => quoted_text(role),
+            };
+            sql.extend(filled("SELECT pg_temp.provide_role({}, '{}');\n", &[&name, superuser.as_bytes()]));
         }
     }
 
@@ -218,6 +220,20 @@ impl<'o> PostgresPlan<'o> {
         existing.map(|owner| filled(" OWNER {}", &[&quoted_name(owner)])).unwrap_or_default()
     }
 
+    /// With a new password, the role that runs the restore could not connect again. It therefore gets that at the end,
+    /// unless the dump has only roles, and so other dumps follow. It never loses its privileges.
+    fn define_role(&self, name: &[u8], is_administrator: bool) -> Edit {
+        let if_user = |operator: &[u8]| filled(IF_USER, &[operator, &quoted_text(name)]);
+        let has_databases = self.outline.databases.keys().any(Option::is_some);
+        if !is_administrator || !has_databases {
+            return Edit::Wrap { before: if_user(b"<>"), after: [ELSE_KEEP_USER, END_IF].concat().into() };
+        }
+        let encoding = quoted_text(self.outline.encoding.as_deref().unwrap_or("UTF8").as_bytes());
+        let before_repeat =
+            filled("RESET SESSION AUTHORIZATION; SET client_encoding = {};\n{}", &[&encoding, &if_user(b"=")]);
+        Edit::RepeatAtEnd { before: if_user(b"<>"), before_repeat, after: END_IF.into() }
+    }
+
     fn edit(&self, adjustment: &Adjustment) -> Option<Edit> {
         let is_initial = |name: &[u8]| INITIAL_DATABASES.contains(&name);
         Some(match (adjustment, &self.database) {
@@ -227,6 +243,8 @@ impl<'o> PostgresPlan<'o> {
                 before: filled(IF_TABLESPACE, &[&quoted_text(name)]),
                 after: ELSE_DEFAULT_TABLESPACE.into(),
             },
+            (Adjustment::NamesGrantor, _) => Edit::RetryWithoutGrantor,
+            (Adjustment::DefinesRole { name, is_administrator }, _) => self.define_role(name, *is_administrator),
             (Adjustment::CreatesForeignTable(name), _) => Edit::Wrap { before: Vec::new(), after: protection(name) },
             (Adjustment::Empty | Adjustment::LoadsForeignRows, _) => Edit::OMIT,
             (Adjustment::Connects(name), None) | (Adjustment::Connects(_), Some(name)) => Edit::Replace(connect(name)),

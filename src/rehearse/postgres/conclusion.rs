@@ -23,12 +23,6 @@ impl Evidence<'_> {
             return Err(Failure::InputOutput("the work directory is full; choose another --work-dir".to_owned()));
         }
 
-        if self.client.lacks_restrict {
-            rehearsal.add(
-                &code::REHEARSE_PREREQUISITE,
-                "a restore needs a psql of August 2025 or later, which knows `\\restrict`",
-            );
-        }
         let earlier_findings = rehearsal.findings.len();
         self.report_errors(rehearsal);
         let has_failed = !self.log.failures.is_empty();

@@ -1,9 +1,12 @@
 //! Reads the versions, the SQL and the outline of a dump in any of its formats.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use tempfile::TempDir;
 use veritar_archive::HEAD_BYTES;
 use veritar_backup::isolated;
 use veritar_core::code;
@@ -51,23 +54,14 @@ impl Dump<'_> {
         Ok(DumpVersions::from_header(&head).unwrap_or_default())
     }
 
-    /// Moves the files of a dump in the directory format into the sandbox. The other formats are streamed.
+    /// Puts the files of a dump in the directory format into the sandbox. The other formats are streamed.
     pub(super) fn provide(&self, confinement: &Confinement) -> Result<(), Failure> {
         let Self::Directory(directory) = self else { return Ok(()) };
-        for entry in std::fs::read_dir(directory).map_err(input_output)? {
-            let entry = entry.map_err(input_output)?;
-            let (name, path) = (entry.file_name(), entry.path());
-            if !is_part_of_dump(name.as_encoded_bytes()) || !is_regular_file(&path) {
-                continue;
-            }
-            // Since version 17, the table of contents of the tar format calls the list of large objects `N.dat`,
-            // although the tar stores it as `blobs_N.toc`.
-            if let Some(number) = name.to_str().and_then(|name| name.strip_prefix("blobs_")?.strip_suffix(".toc")) {
-                confinement.link_in(&path, format!("{number}.dat"))?;
-            }
-            confinement.move_in(&path, name)?;
-        }
-        Ok(())
+        let files = files_of(directory).map_err(input_output)?;
+        let (own, second): (Vec<_>, Vec<_>) =
+            files.into_iter().partition(|(name, path)| path.file_name() == Some(name));
+        second.into_iter().try_for_each(|(name, path)| confinement.link_in(&path, name))?;
+        own.into_iter().try_for_each(|(name, path)| confinement.move_in(&path, name))
     }
 
     /// Writes the dump as SQL. `out` must not fail.
@@ -95,6 +89,10 @@ impl Dump<'_> {
                 (installation.name(), confinement.run(convert, watch, feed, out, &mut errors)?)
             }
             Converter::InPath => {
+                let links = directory.map(with_missing_names).transpose().map_err(|error| {
+                    Failure::InputOutput(format!("failed to link the files of the dump: {error}; check TMPDIR"))
+                })?;
+                let directory = links.iter().flatten().map(TempDir::path).next().or(directory);
                 let mut convert = isolated("pg_restore".as_ref());
                 convert.args(["--create", "--file=-"]).args(format).arg("--").args(directory);
                 ("this machine".to_owned(), run_unconfined(convert, feed, out, &mut errors)?)
@@ -115,6 +113,35 @@ impl Dump<'_> {
         let outline = reader.finish();
         if outline.is_too_large { Err(too_many_objects()) } else { Ok(outline) }
     }
+}
+
+/// Returns the files of a dump in the directory format, by the names under which `pg_restore` looks for them.
+fn files_of(directory: &Path) -> io::Result<BTreeMap<OsString, PathBuf>> {
+    let mut files = BTreeMap::new();
+    for entry in std::fs::read_dir(std::path::absolute(directory)?)? {
+        let (name, path) = entry.map(|entry| (entry.file_name(), entry.path()))?;
+        if !is_part_of_dump(name.as_encoded_bytes()) || !is_regular_file(&path) {
+            continue;
+        }
+        // Since version 17, the table of contents of the tar format calls the list of large objects `N.dat`, although
+        // the tar stores it as `blobs_N.toc`.
+        if let Some(number) = name.to_str().and_then(|name| name.strip_prefix("blobs_")?.strip_suffix(".toc")) {
+            files.entry(format!("{number}.dat").into()).or_insert_with(|| path.clone());
+        }
+        files.insert(name, path);
+    }
+    Ok(files)
+}
+
+/// Returns a directory of links to the files of a dump, if any of them needs a second name.
+fn with_missing_names(directory: &Path) -> io::Result<Option<TempDir>> {
+    let files = files_of(directory)?;
+    if files.iter().all(|(name, path)| path.file_name() == Some(name)) {
+        return Ok(None);
+    }
+    let links = tempfile::tempdir()?;
+    files.iter().try_for_each(|(name, path)| std::os::unix::fs::symlink(path, links.path().join(name)))?;
+    Ok(Some(links))
 }
 
 /// The `pg_restore` that converts the other formats to SQL.

@@ -6,7 +6,7 @@ use super::dump::{Converter, Dump};
 use super::server::{PSQL_OPTIONS, Server};
 use crate::confinement::{Input, LineReader, Lines, Watch};
 use crate::plan::Script;
-use crate::{Failure, RehearsalContext};
+use crate::{Failure, RehearsalContext, not_possible};
 
 /// This query follows the dump. Its answer shows that `psql` has read everything, and whether a transaction is still
 /// open. Only the first statement of a transaction has the same time as that transaction.
@@ -44,7 +44,6 @@ pub(super) struct ClientReport {
     pub(super) error_lines: Vec<u64>,
     /// The line of the first command that `psql` itself refused.
     pub(super) refused_line: Option<u64>,
-    pub(super) lacks_restrict: bool,
 }
 
 pub(super) fn load(
@@ -68,6 +67,9 @@ pub(super) fn load(
     let ending = if exit_code == 0 { output.finish().0 } else { Ending::Abnormal(exit_code) };
     let mut report = ClientReport { ending, ..messages.finish().0 };
     for line in report.error_lines.iter_mut().chain(&mut report.refused_line) {
+        if let Some(message) = script.requirement_at(*line) {
+            return Err(not_possible(message));
+        }
         *line = script.line_in_dump(*line);
     }
     Ok(report)
@@ -98,17 +100,12 @@ impl LineReader for PsqlMessages {
         let rest = String::from_utf8_lossy(rest);
         let Some((number, message)) = rest.split_once(": ") else { return };
         let is_notice = ["WARNING:", "NOTICE:", "INFO:", "LOG:", "DEBUG:"].iter().any(|word| message.starts_with(word));
-        // Versions before August 2025 lack these two commands, which only forbid other commands.
-        let is_restriction = ["\\restrict", "\\unrestrict"]
-            .iter()
-            .any(|command| message.strip_suffix(command).is_some_and(|start| start.ends_with("invalid command ")));
-        self.0.lacks_restrict |= is_restriction;
         if message.starts_with("ERROR:") {
             self.0.server_errors += 1;
             if self.0.error_lines.len() < MAX_ERROR_LINES {
                 self.0.error_lines.push(number.parse().unwrap_or_default());
             }
-        } else if !is_notice && !is_restriction {
+        } else if !is_notice {
             self.0.refused_line.get_or_insert(number.parse().unwrap_or_default());
         }
     }

@@ -35,13 +35,14 @@ use classify::Classifier;
 use conclusion::Evidence;
 use dump::Converter;
 use installation::Installation;
-use server::{REHEARSAL_NAME, Server};
+use server::{SUPERUSER, Server};
 
 pub(super) use dump::{Dump, TABLE_OF_CONTENTS, is_part_of_dump};
 
 /// Restores a dump. `member` is its path in the archive, unless it is the archive itself.
 pub(super) fn rehearse(
     dump: &Dump<'_>,
+    database: Option<&str>,
     member: Option<&str>,
     scratch: &Scratch,
     context: &mut RehearsalContext<'_>,
@@ -57,15 +58,16 @@ pub(super) fn rehearse(
     dump.provide(&confinement)?;
 
     let converter = Converter::Confined(&installation, &confinement);
-    let outline = Arc::new(rehearsal.rehearsal_only_step("read the dump", || dump.outline(&converter, context))?);
-    let plan = PostgresPlan::new(&outline, Some(REHEARSAL_NAME), REHEARSAL_NAME);
+    let outline = Arc::new(rehearsal.step("read the dump", || dump.outline(&converter, context))?);
+    let plan = PostgresPlan::new(&outline, database, DEFAULT_DATABASE);
+    rehearsal.check_overwritten(outline.overwritten_table.as_deref(), options);
     prerequisites::report(&plan, rehearsal);
     if plan.skipped_tables().next().is_some() {
         rehearsal.leave_out("the rows of foreign tables");
     }
     rehearsal.add_engine(&installation.name());
 
-    let invents_roles = plan.missing_roles().any(|role| role != prerequisites::superuser(&outline));
+    let invents_roles = plan.missing_roles().any(|role| role != SUPERUSER.as_bytes());
     let classifier = Classifier::new(Arc::clone(&outline), &installation, &versions, invents_roles);
     let watch = Watch::restoring(options, rehearsal);
     let server =

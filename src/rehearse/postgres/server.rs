@@ -10,17 +10,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
+use veritar_steps::Client;
+
 use super::classify::Classifier;
 use super::installation::Installation;
 use super::log::{LINE_PREFIX, LogReader, ServerLog};
-use super::prerequisites::{preloaded_libraries, superuser};
 use crate::confinement::{Confined, Confinement, Invocation, Lines, Streams, Tail, Watch, input_of, no_input};
 use crate::plan::{PostgresPlan, filled};
 use crate::{Failure, input_output, not_possible};
 
-/// The name of the superuser that loads the dump, and of the database that receives a dump of one. A dump by
-/// `pg_dumpall` may change the usual role.
-pub(super) const REHEARSAL_NAME: &str = "veritar_rehearsal";
+/// The role that loads the dump, as on most new servers.
+pub(super) const SUPERUSER: &str = "postgres";
+/// The role for veritar's own queries, because a dump by `pg_dumpall` may change the other.
+const OBSERVER: &str = "veritar_rehearsal";
 
 /// These settings decide what the server logs. They are given for the server and again for the session that loads the
 /// dump, where they override any settings of the restored databases.
@@ -36,7 +38,7 @@ const QUERY_SETTINGS: &str = "-c log_min_messages=panic -c lc_messages=C -c sear
     -c standard_conforming_strings=on -c statement_timeout=0 -c row_security=off";
 
 /// The options with which `psql` runs its standard input, and prints nothing but values.
-pub(super) const PSQL_OPTIONS: [&str; 5] = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--file=-"];
+pub(super) const PSQL_OPTIONS: [&str; 3] = ["--no-align", "--tuples-only", "--file=-"];
 
 /// A running server. Dropping it kills it.
 pub(super) struct Server<'a> {
@@ -57,7 +59,8 @@ pub(super) struct Session<'a> {
 }
 
 impl Session<'_> {
-    pub(super) const INITIAL: Self = Self { user: REHEARSAL_NAME.as_bytes(), database: b"postgres", encoding: None };
+    pub(super) const INITIAL: Self = Self { user: OBSERVER.as_bytes(), database: b"postgres", encoding: None };
+    const RESTORING: Self = Self { user: SUPERUSER.as_bytes(), ..Self::INITIAL };
 }
 
 impl<'a> Server<'a> {
@@ -73,13 +76,12 @@ impl<'a> Server<'a> {
 
         let launch = |settings| Self::launch(installation, confinement, settings, classifier.clone(), watch);
         let server = match preload_settings(plan) {
-            // If a library is not installed, the failure of its `CREATE EXTENSION` explains that best.
+            // If a library is not installed, the script names it.
             Some(settings) => launch(settings).or_else(|_| launch(Vec::new()))?,
             None => launch(Vec::new())?,
         };
-        let session = Session { user: superuser(plan.outline), ..Session::INITIAL };
-        let create_role = format!("CREATE ROLE {REHEARSAL_NAME} SUPERUSER LOGIN;");
-        server.query(&session, create_role.as_bytes(), watch, &mut io::sink(), &mut io::sink())?;
+        let create_role = format!("CREATE ROLE {OBSERVER} SUPERUSER LOGIN;");
+        server.query(&Session::RESTORING, create_role.as_bytes(), watch, &mut io::sink(), &mut io::sink())?;
         Ok(server)
     }
 
@@ -120,7 +122,7 @@ impl<'a> Server<'a> {
 
     /// Prepares to run `psql` so that the server logs its errors.
     pub(super) fn loading_client(&self) -> Invocation {
-        self.client(&Session::INITIAL, LOG_SETTINGS)
+        self.client(&Session::RESTORING, LOG_SETTINGS).arguments(Client::Psql.arguments())
     }
 
     fn client(&self, session: &Session<'_>, settings: &str) -> Invocation {
@@ -146,7 +148,11 @@ impl<'a> Server<'a> {
         output: &mut (dyn Write + Send),
         errors: &mut (dyn Write + Send),
     ) -> Result<i32, Failure> {
-        let psql = self.client(session, QUERY_SETTINGS).arguments(PSQL_OPTIONS);
+        let no_timeout = if self.installation.major >= 17 { " -c transaction_timeout=0" } else { "" };
+        let psql = self
+            .client(session, &[QUERY_SETTINGS, no_timeout].concat())
+            .arguments(["--no-psqlrc", "--quiet"])
+            .arguments(PSQL_OPTIONS);
         self.confinement.run(psql, watch, input_of(script), output, errors)
     }
 
@@ -162,15 +168,10 @@ impl<'a> Server<'a> {
 
 /// Returns the options for the extensions that must be loaded when the server starts.
 fn preload_settings(plan: &PostgresPlan<'_>) -> Option<Vec<Vec<u8>>> {
-    let libraries = Some(preloaded_libraries(plan.outline).join(",")).filter(|list| !list.is_empty())?;
-    // pg_cron can only be created in the one database that this setting names.
-    let with_jobs =
-        plan.outline.databases.iter().find(|(_, database)| database.tables.keys().any(|name| name.schema == b"cron"));
-    let database = plan.target_of(with_jobs.and_then(|(name, _)| name.as_deref()));
-    Some(vec![
-        filled("--shared_preload_libraries={}", &[libraries.as_bytes()]),
-        filled("--cron.database_name={}", &[database]),
-    ])
+    let libraries = Some(plan.preloaded_libraries().join(",")).filter(|list| !list.is_empty())?;
+    let mut settings = vec![filled("--shared_preload_libraries={}", &[libraries.as_bytes()])];
+    settings.extend(plan.cron_database().map(|name| filled("--cron.database_name={}", &[name])));
+    Some(settings)
 }
 
 /// Runs `initdb`. Most dumps do not state the locale of their database. `C.UTF-8` comes closest to the usual ones,
@@ -181,14 +182,14 @@ fn create_data_directory(
     plan: &PostgresPlan<'_>,
     watch: &Watch<'_>,
 ) -> Result<(), Failure> {
-    let encoding = plan.encoding();
+    let encoding = plan.server_encoding().unwrap_or("UTF8");
     let locales: &[&str] = if encoding == "UTF8" { &["C.UTF-8", "C"] } else { &["C"] };
     let mut errors = Tail::default();
     for locale in locales {
         let initdb = installation
             .invoke("initdb")
             .arguments(["--pgdata=data", "--auth=trust", "--no-sync", "--encoding", encoding, "--locale", locale])
-            .arguments(["--username".into(), OsString::from_vec(superuser(plan.outline).to_vec())]);
+            .arguments(["--username", SUPERUSER]);
         errors = Tail::default();
         if confinement.run(initdb, watch, no_input, &mut io::sink(), &mut errors)? == 0 {
             return Ok(());

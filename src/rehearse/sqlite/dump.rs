@@ -38,12 +38,13 @@ pub(crate) fn rehearse_dump(
     let shell = Shell::find(scratch, context, rehearsal)?.ok_or_else(|| not_possible(NOT_INSTALLED.message))?;
     let outline =
         rehearsal.rehearsal_only_step("read the dump", || source.client_outline(SqlEngine::Sqlite, context))?;
+    rehearsal.check_overwritten(outline.overwritten_table.as_deref(), context.options);
     rehearsal.add_engine("sqlite3");
 
     let watch = Watch::restoring(context.options, rehearsal);
     let (mut output, mut errors) = (Tail::default(), Lines::new(FirstError { outline: &outline, failure: None }));
-    let feed = |input: Input<'_>| source.stream_text(context, &watch, input).and_then(|()| input_of(END_QUERY)(input));
-    let load = shell.invoke().arguments(["-bail"]);
+    let feed = |input: Input<'_>| source.stream(context, &watch, input).and_then(|()| input_of(END_QUERY)(input));
+    let load = shell.invoke();
     let exit_code =
         rehearsal.step("load the dump", || shell.confinement.run(load, &watch, feed, &mut output, &mut errors))?;
     if let Some(failure) = errors.finish().failure {
@@ -76,7 +77,7 @@ fn count_rows(outline: &ClientOutline, shell: &Shell, watch: &Watch<'_>) -> Resu
 
     let tables: Vec<_> =
         outline.tables.iter().filter(|((_, name), table)| !table.is_view && !name.starts_with(b"sqlite_")).collect();
-    let mut script = Vec::new();
+    let mut script = b".bail off\n".to_vec();
     for (number, ((_, name), _)) in tables.iter().enumerate() {
         let number = number.to_string().into_bytes();
         script.extend(filled(QUERIES, &[&number, &quoted_text(name), &number, &quoted_name(name)]));
@@ -99,6 +100,11 @@ impl FirstError<'_> {
         let line: u64 = line.parse().ok()?;
         if message.starts_with("no such function: unistr") {
             return Some(not_possible("the dump needs sqlite3 3.50 or later, so install that version"));
+        }
+        if message.starts_with("no such table")
+            && self.outline.tables.keys().all(|(_, name)| name.starts_with(b"sqlite_"))
+        {
+            return Some(not_possible("the dump creates no tables, so rehearse a dump that has the definitions too"));
         }
         if UNKNOWN_FEATURES.iter().any(|feature| message.starts_with(feature)) {
             return Some(not_possible(UNKNOWN_FEATURE.message));

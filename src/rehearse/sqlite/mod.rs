@@ -5,23 +5,20 @@
 
 mod dump;
 
-use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use veritar_archive::is_sqlite;
 use veritar_core::{code, counted};
+use veritar_steps::{SQLITE_CHECK, SQLITE_LOGS, SQLITE_OPTIONS};
 
 use super::confinement::{Confinement, Invocation, LineReader, Lines, Scratch, Tail, Watch, no_input};
 use super::extract::{ExtractError, decode_archive};
 use super::sandbox::find_program;
 use super::source::{Source, is_regular_file, open_member};
-use super::{Failure, Rehearsal, RehearsalContext, input_output};
+use super::{Failure, Rehearsal, RehearsalContext};
 
 pub(super) use dump::rehearse_dump;
-
-/// SQLite applies the files with these suffixes when it opens a database.
-pub(super) const LOG_SUFFIXES: [&str; 2] = ["-wal", "-journal"];
 
 /// The name of the database in the sandbox.
 const DATABASE: &str = "database";
@@ -79,9 +76,7 @@ impl Shell {
     }
 
     fn invoke(&self) -> Invocation {
-        Invocation::new(&self.program)
-            .arguments(["-batch", "-init", "/dev/null", DATABASE])
-            .with_libraries_of(&self.prefix)
+        Invocation::new(&self.program).arguments(SQLITE_OPTIONS).arguments([DATABASE]).with_libraries_of(&self.prefix)
     }
 
     /// The outer error means that `sqlite3` could not be run.
@@ -90,7 +85,7 @@ impl Shell {
         context: &RehearsalContext<'_>,
         rehearsal: &mut Rehearsal,
     ) -> Result<Result<Integrity, Failure>, Failure> {
-        let check = self.invoke().arguments(["PRAGMA integrity_check"]);
+        let check = self.invoke().arguments([SQLITE_CHECK]);
         let (mut answer, mut errors) = (Lines::new(Answer::default()), Tail::default());
         let exit_code = rehearsal.rehearsal_only_step("check SQLite", || {
             self.confinement.run(check, &Watch::checking(context.options), no_input, &mut answer, &mut errors)
@@ -132,16 +127,6 @@ fn provide(
         }
         return confinement.move_in(path, DATABASE);
     }
-    if let Source::Archive(archive) = source
-        && is_unwrapped(Path::new(&archive.outcome.source))
-    {
-        for (log, name) in logs_of(Path::new(&archive.outcome.source)) {
-            let copy = scratch.new_path();
-            let copied = open_member(&log).and_then(|mut log| io::copy(&mut log, &mut File::create_new(&copy)?));
-            copied.map_err(input_output)?;
-            confinement.move_in(&copy, name)?;
-        }
-    }
 
     let (decoded, stop) = (scratch.new_path(), &context.options.stop);
     let digests = source.read(context, |archive, options, secrets| {
@@ -158,7 +143,7 @@ fn logs_of(database: &Path) -> Vec<(PathBuf, String)> {
         log.push(suffix);
         (PathBuf::from(log), format!("{DATABASE}{suffix}"))
     };
-    LOG_SUFFIXES.into_iter().map(log_with).filter(|(log, _)| is_regular_file(log)).collect()
+    SQLITE_LOGS.into_iter().map(log_with).filter(|(log, _)| is_regular_file(log)).collect()
 }
 
 /// Whether the file is the database itself, without compression or encryption.

@@ -3,7 +3,7 @@
 use veritar_archive::SingleFile;
 use veritar_core::{Finding, MAX_PATH_BYTES, normalized};
 use veritar_envelope::Format;
-use veritar_history::document::{Database, DatabaseKind, is_generic_rule_set};
+use veritar_history::document::{Database, DatabaseKind, Replica, is_generic_rule_set};
 use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
 use veritar_rule::AppliedRuleSet;
 
@@ -19,6 +19,7 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         SingleFile::EtcdSnapshot if fact("writer")? != "etcd" => return None,
         file => DatabaseKind::of_file(file)?,
     };
+    let revision = fact("revision").and_then(|number| number.parse().ok());
     Some(Database {
         member: String::new(),
         kind,
@@ -26,6 +27,7 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         version: fact("server-version"),
         is_packed: false,
         is_empty: fact(EMPTY_FACT).is_some(),
+        replica: fact("membership").zip(revision).map(|(membership, revision)| Replica { membership, revision }),
     })
 }
 
@@ -46,6 +48,7 @@ fn directory_dump(set: &AppliedRuleSet) -> Option<Database> {
         version: captured("server_version"),
         is_packed: false,
         is_empty: false,
+        replica: None,
     })
 }
 

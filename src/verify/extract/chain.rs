@@ -22,14 +22,16 @@ const MAX_RECORD_BYTES: usize = 64 << 10;
 pub(super) struct Chain {
     /// The number of archives that are newer than the current one.
     pub(super) age: usize,
-    /// The unchanged files, each with the age of the archive that has supplied it.
-    unchanged: HashMap<Vec<u8>, Option<usize>>,
+    /// The unchanged files, each with what the older archives have shown about it.
+    unchanged: HashMap<Vec<u8>, Supply>,
     taken: HashMap<Vec<u8>, Taken>,
     /// The renames of directories that newer archives record, newest archive first.
     renames: Vec<Vec<Rename>>,
     own_renames: Vec<Rename>,
     /// The current member, unless a newer archive has superseded it.
     current: Option<Vec<u8>>,
+    /// The current member if it is a directory, even a superseded one.
+    directory: Option<Vec<u8>>,
     /// The incomplete record of a listing.
     record: Vec<u8>,
     /// Whether the current archive has older, and whether it has newer versions than the archives after it.
@@ -40,6 +42,16 @@ pub(super) struct Chain {
     /// A reason why the result may be wrong.
     doubt: Option<String>,
     pub(super) new_bytes: usize,
+}
+
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+enum Supply {
+    #[default]
+    Missing,
+    /// An archive lists the file as archived, but does not have it. tar does that for sockets and unreadable files.
+    Skipped,
+    /// The archive of this age has the file.
+    Supplied(usize),
 }
 
 struct Taken {
@@ -60,7 +72,7 @@ struct Rename {
 impl Chain {
     /// Records a member of the current archive. Returns the same as [`Self::final_path`].
     pub(super) fn add(&mut self, entry: &Entry<'_>) -> Option<Vec<u8>> {
-        self.current = None;
+        (self.current, self.directory) = (None, None);
         self.record.clear();
         if entry.kind == EntryKind::Directory {
             let stored = normalized(entry.path);
@@ -73,6 +85,7 @@ impl Chain {
             self.end_directories();
         }
         let path = self.renamed(entry.path)?;
+        self.directory = (entry.kind == EntryKind::Directory).then(|| path.clone());
         let modified = entry.mtime.seconds;
         if let Some(later) = self.taken.get_mut(&path).filter(|later| later.age < self.age) {
             let order = modified.cmp(&std::mem::replace(&mut later.modified, modified));
@@ -83,8 +96,8 @@ impl Chain {
             return None;
         }
         let is_directory = entry.kind == EntryKind::Directory;
-        if let Some(supplier) = self.unchanged.get_mut(&path) {
-            *supplier = Some(self.age);
+        if let Some(supply) = self.unchanged.get_mut(&path) {
+            *supply = Supply::Supplied(self.age);
             if is_directory {
                 self.doubt =
                     Some(format!("a later backup skipped {}, so its files may be outdated", escaped_short(&path)));
@@ -119,8 +132,8 @@ impl Chain {
     }
 
     fn is_wanted(&self, path: &[u8]) -> bool {
-        if let Some(supplier) = self.unchanged.get(path) {
-            return supplier.is_none_or(|age| age == self.age);
+        if let Some(supply) = self.unchanged.get(path) {
+            return !matches!(supply, Supply::Supplied(age) if *age != self.age);
         }
         let ends = memchr::memrchr_iter(b'/', path).chain([0]);
         let mut ancestors = ends.filter_map(|end| self.taken.get(&path[..end]));
@@ -171,11 +184,21 @@ impl Chain {
                 self.new_bytes += parent.len();
                 self.unchanged.entry(normalized(&[parent, &b"/"[..], name].concat()).into_owned()).or_default();
             }
+            (b'Y', ..) => return self.expect_member(name),
             (b'R', ..) => self.own_renames.push(Rename { from: directory(), to: directory(), has_source: false }),
             (b'T', _, Some(rename)) => rename.to = directory(),
             _ => return,
         }
         self.new_bytes += PATH_BYTES + name.len();
+    }
+
+    /// Marks a file that the current listing announces as skipped, until its member arrives.
+    fn expect_member(&mut self, name: &[u8]) {
+        let Some(parent) = &self.directory else { return };
+        let path = [parent, &b"/"[..], name].concat();
+        if let Some(supply @ Supply::Missing) = self.unchanged.get_mut(&*normalized(&path)) {
+            *supply = Supply::Skipped;
+        }
     }
 
     /// Ends the archive with this `name`, so that the next older one can be read.
@@ -196,8 +219,18 @@ impl Chain {
 
     /// Reports the selected files that no archive has supplied, and any doubt.
     pub(super) fn findings(&self, is_selected: impl Fn(&[u8]) -> bool) -> impl Iterator<Item = Finding> {
-        let missing = self.unchanged.iter().filter(|(path, supplier)| supplier.is_none() && is_selected(path));
-        let missing: Vec<&Vec<u8>> = missing.map(|(path, _)| path).collect();
+        let with_supply = |wanted: Supply| -> Vec<&Vec<u8>> {
+            let files = self.unchanged.iter().filter(|(path, supply)| **supply == wanted && is_selected(path));
+            files.map(|(path, _)| path).collect()
+        };
+        let (missing, skipped) = (with_supply(Supply::Missing), with_supply(Supply::Skipped));
+        let left_out = skipped.iter().min().map(|first| {
+            let (files, first) = (counted(skipped.len(), "file"), escaped_short(first));
+            let message = format!("tar listed {files} without archiving them, such as {first}");
+            let fix =
+                "tar skips sockets, and files that it cannot read. If you need such a file, check its permissions.";
+            Finding { fix: Some(fix.to_owned()), ..Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message) }
+        });
         let gap = missing.iter().min().map(|first| {
             let message = format!(
                 "the archives list {} that the chain does not supply, such as {}",
@@ -212,7 +245,7 @@ impl Chain {
         });
         let doubt =
             self.doubt.clone().map(|doubt| Finding::new(&code::EXTRACT_CHAIN_DOUBTFUL, Location::whole(), doubt));
-        gap.into_iter().chain(doubt)
+        gap.into_iter().chain(left_out).chain(doubt)
     }
 }
 

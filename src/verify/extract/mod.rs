@@ -124,6 +124,9 @@ pub struct Extraction {
     /// The outcomes of the archives around an inner archive, outermost first, or of the increments of a chain.
     #[doc(hidden)]
     pub outer: Vec<Verification>,
+    /// Whether the file system of the target cannot hold a member.
+    #[doc(hidden)]
+    pub is_target_unfit: bool,
     contents: Contents,
 }
 
@@ -378,7 +381,8 @@ impl<'a> ExtractionJob<'a> {
         let Some(Verification { mut outcome, contents, .. }) = outer.pop() else {
             unreachable!("the outermost archive always has an outcome")
         };
-        if let Some(abandoned) = tree.take_if(|tree| tree.is_abandoned && is_innermost_trusted) {
+        let is_target_unfit = tree.as_ref().is_some_and(|tree| tree.is_abandoned && is_innermost_trusted);
+        if let Some(abandoned) = tree.take_if(|_| is_target_unfit) {
             // The archive was not read to its end, so nothing can be said about it.
             outcome.findings = findings::refusals(&abandoned.unpacker.finish()?, self.policy);
         }
@@ -394,7 +398,7 @@ impl<'a> ExtractionJob<'a> {
         if tree.is_none() && outcome.verdict == Verdict::Pass {
             outcome.verdict = Verdict::Inconclusive;
         }
-        Ok(Pass { extraction: Extraction { extracted: None, outcome, outer, contents }, tree })
+        Ok(Pass { extraction: Extraction { extracted: None, outcome, outer, is_target_unfit, contents }, tree })
     }
 
     /// Returns the options of `veritar verify --rules none`, without digests of the members.
@@ -440,6 +444,7 @@ impl<'a> ExtractionJob<'a> {
         counts.links -= originals;
         counts.entries = counts.entries.saturating_sub(unpacked.unwritten_files + originals);
 
+        extraction.is_target_unfit = unpacked.refused.first().is_some_and(|member| member.reason.is_due_to_target());
         let outcome = &mut extraction.outcome;
         let mut errors = findings::refusals(&unpacked, self.policy);
         errors.extend(placement.errors());

@@ -190,7 +190,7 @@ impl<'a> Placement<'a> {
     pub(super) fn chain_findings(&self) -> impl Iterator<Item = Finding> {
         self.chain.iter().flat_map(|chain| chain.findings(|path| self.is_selected(path))).map(|finding| {
             let severity = self.options.severities.without_errors().get(finding.code).unwrap_or(finding.severity);
-            let is_doubt = finding.code == &code::EXTRACT_CHAIN_DOUBTFUL;
+            let is_doubt = finding.code != &code::EXTRACT_CHAIN_GAP;
             super::findings::as_error_if(self.options.strict && is_doubt, finding.with_severity(severity))
         })
     }

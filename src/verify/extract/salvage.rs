@@ -208,7 +208,13 @@ fn copy_single_file<'a>(
         ReadArchive { is_for_extraction: true, ..ReadArchive::default() }.conclude(&job.verify_options()).outcome;
     archive_name.clone_into(&mut outcome.source);
     Ok(Pass {
-        extraction: Extraction { extracted: None, outcome, outer: Vec::new(), contents: Contents::default() },
+        extraction: Extraction {
+            extracted: None,
+            outcome,
+            outer: Vec::new(),
+            is_target_unfit: false,
+            contents: Contents::default(),
+        },
         tree: Some(tree),
     })
 }

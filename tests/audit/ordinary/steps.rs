@@ -164,3 +164,24 @@ fn an_etcd_snapshot_comes_back() {
     ));
     assert_eq!(out, "green\ngreen\n");
 }
+
+#[test]
+fn the_members_of_an_etcd_cluster_are_restored_from_the_newest_snapshot() {
+    if !programs(&["etcd", "etcdctl"]) {
+        return;
+    }
+    let ports = [port(), port(), port(), port()].map(|port| format!("http://127.0.0.1:{port}")).join(" ");
+    let out = run(&format!(
+        r#"
+        export ETCDCTL_API=3 ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
+        urls=({ports}); trap 'kill -9 $(jobs -p)' EXIT
+        for n in 0 1; do
+            etcd --name m$n --initial-cluster m0=${{urls[2]}},m1=${{urls[3]}} --{{listen,advertise}}-client-urls=${{urls[n]}} \
+                --{{listen,initial-advertise}}-peer-urls=${{urls[n + 2]}} > etcd$n.log 2>&1 &
+        done
+        save() {{ etcdctl --endpoints $1 put $2 x; etcdctl --endpoints $1 snapshot save b/$2.db; }}
+        save ${{urls[0]}} north > log 2>&1; save ${{urls[1]}} south > log 2>&1; tar -cf both.tar b
+        for backup in b both.tar; do follow $backup > log 2>&1; grep 'snapshot restore' steps | grep -o '[a-z]*\.db'; done"#
+    ));
+    assert_eq!(out, "south.db\nsouth.db\n");
+}

@@ -199,3 +199,61 @@ fn tables_and_aliases_with_the_names_of_live_databases_are_no_reason_to_refuse()
     ));
     assert_eq!(out, "0 2 1 1\n0 2 1 1\nname g,\nthe database g\nthe database g\n2\n");
 }
+
+#[test]
+fn joined_dumps_fail_exactly_if_loading_them_loses_rows() {
+    if !can_run_mariadb() {
+        return;
+    }
+    let out = Shell::new("").ok(&format!(
+        r#"{MARIADB}{SHOP}
+        mariadb -e 'create database blog; create table blog.goods as select 7 x; create table blog.posts as select 1 x'
+        try() {{
+            mariadb -e 'create or replace database copy'; mariadb copy < all.sql
+            echo $(goods copy) $(veritar verify all.sql | grep -om1 -e ^PASS -e sql/overwritten-table)
+        }}
+        (mariadb-dump shop; mariadb-dump blog) > all.sql; try
+        (mariadb-dump shop; mariadb-dump --no-data --routines shop) > all.sql; try
+        (mariadb-dump --no-data shop; mariadb-dump shop) > all.sql; try
+        (mariadb-dump shop; mariadb-dump blog posts) > all.sql; try
+        (mariadb-dump shop; mariadb-dump --databases blog) > all.sql; try
+        (mariadb-dump shop; echo 'create database other; use other;'; mariadb-dump blog) > all.sql; try"#
+    ));
+    assert_eq!(out, "1 sql/overwritten-table\n0 sql/overwritten-table\n".to_owned() + &"2 PASS\n".repeat(4));
+}
+
+#[test]
+fn a_copy_may_have_a_foreign_key_to_a_live_database_and_a_definer_with_few_rights() {
+    if !can_run_mariadb() {
+        return;
+    }
+    let out = Shell::new("").ok(&format!(
+        r#"{MARIADB}{SHOP}{RESTORE}
+        mariadb -e 'alter table shop.goods add key (x); create database app; use app; create user reader;
+            grant select on app.* to reader; create table sold (x int references shop.goods (x));
+            insert into sold values (1); create definer = reader view goods as select x from sold'
+        mariadb-dump app > app.sql; restore app.sql; goods copy; goods shop
+        mariadb -Ne 'show grants for reader' | grep -o 'GRANT .* ON `copy`'
+        mariadb -e 'create or replace user reader'
+        restore app.sql || grep -o 'definer reader@%' errors; mariadb -Ne "show databases like 'copy'""#
+    ));
+    assert_eq!(out, "1\n2\nGRANT SELECT ON `copy`\ndefiner reader@%\n");
+}
+
+#[test]
+fn postgres_dumps_that_would_fail_halfway_change_nothing() {
+    if !can_run_postgres() {
+        return;
+    }
+    let out = Shell::new("").ok(&format!(
+        r#"{POSTGRES}
+        psql -q shop -c 'create extension citext'
+        pg_dump shop | sed s/citext/absent/ > extension.sql; (pg_dump -c shop; pg_dump -c shop) > twice.sql
+        for dump in extension.sql twice.sql; do
+            (veritar restore-script $dump | psql -X -q -d postgres) 2> errors || true
+            grep -o -e 'extension absent' -e sql/overwritten-table errors
+        done
+        psql -Atc "select count(*) from pg_database where datname = 'restored'""#
+    ));
+    assert_eq!(out, "extension absent\nsql/overwritten-table\n0\n");
+}

@@ -8,6 +8,7 @@ mod guards;
 mod healthy_dumps;
 mod live_data;
 mod others;
+mod chains;
 mod containers;
 mod mysql_and_sqlite;
 mod same_steps;

@@ -9,6 +9,7 @@ use veritar_core::{EntryKind, Limits, to_u64, to_usize};
 
 use super::anomaly::{Anomaly, AnomalyKind};
 use super::differential::{AlternateChain, Differential, next_header};
+use super::dumpdir;
 use super::extension::{ExtensionKind, Extensions};
 use super::frame::{ByteCounts, EndMarker, Frame, Step};
 use super::header::{BLOCK_BYTES, Checksum, RawHeader};
@@ -347,9 +348,21 @@ impl Parser {
         let mut pending = self.pending.unwrap_or(PendingExtensions { offset: self.offset, headers: 0, bytes: 0 });
         pending.headers = pending.headers.saturating_add(1);
         pending.bytes = pending.bytes.saturating_add(size);
+        let mut max_bytes = self.limits.extension_bytes;
+        if size > max_bytes && kind == ExtensionKind::Local {
+            let start_bytes = to_usize(size).min(dumpdir::PAX_START_BYTES).saturating_add(BLOCK_BYTES);
+            match input.get(BLOCK_BYTES..start_bytes) {
+                Some(start) => max_bytes = dumpdir::max_pax_bytes(start, max_bytes),
+                None if at_end => {}
+                None => {
+                    self.anomalies.truncate(earlier_anomalies);
+                    return Step::Need(start_bytes);
+                }
+            }
+        }
         for (name, limit, wanted) in [
             ("extension-headers", self.limits.extension_headers, pending.headers),
-            ("extension-bytes", self.limits.extension_bytes, pending.bytes),
+            ("extension-bytes", max_bytes, pending.bytes),
         ] {
             if wanted > limit {
                 return self.stop_at_limit(input, name, limit, wanted);

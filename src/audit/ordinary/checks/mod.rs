@@ -100,6 +100,7 @@ pub(super) fn check_series(
         interval_days: schedule.as_ref().and_then(Schedule::interval_days),
         max_age: checks.max_age(),
         findings: checks.findings,
+        restored_with: None,
         muted: BTreeSet::new(),
         is_being_written: group.members.iter().any(|member| member.file.is_being_written(options.restore_time)),
         contents: contents::over_time(&compared, &losses, censuses),

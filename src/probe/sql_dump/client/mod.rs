@@ -33,6 +33,10 @@ pub struct ClientOutline {
     pub written_qualifiers: BTreeSet<Vec<u8>>,
     /// The subset of the qualifiers through which a routine can write when it is called.
     pub routine_qualifiers: BTreeSet<Vec<u8>>,
+    /// The subset of the qualifiers that views name.
+    pub view_qualifiers: BTreeSet<Vec<u8>>,
+    /// The databases that foreign keys name. These do not count as qualifiers, because nothing is written there.
+    pub parent_databases: BTreeSet<Vec<u8>>,
     /// Whether a routine or event runs a statement from a string, whose target cannot be read.
     pub has_dynamic_sql: bool,
     /// The positions of the statements that change the rows of [external](ClientTable::is_external) tables, in order.
@@ -41,6 +45,16 @@ pub struct ClientOutline {
     pub may_change_anything: bool,
     /// The definers that the dump does not create.
     pub definers: BTreeSet<Account>,
+    /// The definers whose privileges apply to views.
+    pub view_definers: BTreeSet<Account>,
+    /// The general tablespaces that tables use, and that the dump does not create.
+    pub tablespaces: BTreeSet<Vec<u8>>,
+    /// Whether a function declares none of `DETERMINISTIC`, `NO SQL` and `READS SQL DATA`.
+    pub has_undeclared_function: bool,
+    /// The length of the longest statement.
+    pub max_statement_bytes: u64,
+    /// The first table that the dump drops after it has loaded rows into it.
+    pub overwritten_table: Option<Vec<u8>>,
     /// The text that ends a statement after the dump.
     pub delimiter: Vec<u8>,
     /// Whether the dump defines routines, whose parameters take the character set of the database.
@@ -70,6 +84,8 @@ pub struct ClientTable {
     pub is_external: bool,
     /// Whether the dump has rows for an external table. They do not count as `rows`.
     pub has_external_rows: bool,
+    /// Whether the table also keeps the earlier versions of its rows, as MariaDB can.
+    pub is_versioned: bool,
     /// The number of rows that the dump loads.
     pub rows: u64,
     /// Whether the dump adds or deletes rows that cannot be counted, as with `INSERT … SELECT`.
@@ -81,6 +97,6 @@ pub struct ClientTable {
 pub struct Account {
     /// The name of the user.
     pub user: Vec<u8>,
-    /// The pattern of the hosts from which the user may connect.
-    pub host: Vec<u8>,
+    /// The pattern of the hosts from which the user may connect. A role of MariaDB has none.
+    pub host: Option<Vec<u8>>,
 }

@@ -51,13 +51,14 @@ impl ClientOutlineReader {
     /// Ends the dump.
     pub fn finish(mut self) -> ClientOutline {
         self.builder.outline.delimiter = self.splitter.finish(&mut |statement| self.builder.add(statement));
-        let Builder { mut outline, created_accounts, runs_definitions, view_qualifiers, program_targets, .. } =
+        let Builder { mut outline, created_accounts, runs_definitions, created_tablespaces, program_targets, .. } =
             self.builder;
         outline.definers.retain(|account| !created_accounts.contains(account));
+        outline.tablespaces.retain(|name| !name.starts_with(b"innodb_") && !created_tablespaces.contains(name));
         // A view passes changes on to its tables, which may be further views.
         let is_changed = |name: &[u8]| program_targets.contains(&name.to_ascii_lowercase());
         if outline.tables.iter().any(|((_, name), table)| table.is_view && is_changed(name)) {
-            outline.routine_qualifiers.extend(view_qualifiers);
+            outline.routine_qualifiers.extend(outline.view_qualifiers.clone());
         }
         let changes_external = outline.tables.iter().any(|((_, name), table)| table.is_external && is_changed(name));
         outline.may_change_anything |= outline.may_fire_triggers && changes_external;
@@ -80,8 +81,7 @@ struct Builder {
     triggering: BTreeSet<TableKey>,
     /// Whether views and routines may be run, and not only defined.
     runs_definitions: bool,
-    /// The databases that views name.
-    view_qualifiers: BTreeSet<Vec<u8>>,
+    created_tablespaces: BTreeSet<Vec<u8>>,
     /// The objects that routines, triggers and events may change, in lower case.
     program_targets: BTreeSet<Vec<u8>>,
     /// The table or view that the current statement is about.
@@ -100,6 +100,15 @@ impl Builder {
         }
         if is_about_replication(verb, rest) {
             return self.outline.replication.push(statement.position.clone());
+        }
+
+        let bytes = statement.position.end.saturating_sub(statement.position.start);
+        self.outline.max_statement_bytes = self.outline.max_statement_bytes.max(bytes);
+        if let [kind, name, ..] = rest
+            && verb.is("create")
+            && kind.is("tablespace")
+        {
+            self.created_tablespaces.extend(name.name().map(<[u8]>::to_vec));
         }
 
         let is_definition = verb.is_any("create alter drop");
@@ -122,7 +131,9 @@ impl Builder {
             if verb.is("create") && kind.is("event") {
                 self.outline.events.push(statement.position.clone());
             }
-            self.outline.definers.extend(after_first(rest, "definer").and_then(|tokens| account(tokens.get(1..)?)));
+            self.outline.has_undeclared_function |=
+                verb.is("create") && kind.is("function") && !is_declared(after_kind);
+            self.add_definer(kind, rest.strip_suffix(after_kind).unwrap_or_default());
             let is_temporary = rest.first().is_some_and(|token| token.is_any("temporary temp"));
             if !is_temporary {
                 self.add_definition(verb, kind, after_kind);
@@ -135,6 +146,16 @@ impl Builder {
         if self.outline.subjects.last_key_value().is_none_or(|(_, last)| *last != subject) {
             self.outline.subjects.insert(statement.line.unwrap_or_default(), subject);
         }
+    }
+
+    /// `clauses` are the tokens before the name of an object of this `kind`.
+    fn add_definer(&mut self, kind: &Token, clauses: &[Token]) {
+        let Some([Token::Symbol(b'='), tokens @ ..]) = after_first(clauses, "definer") else { return };
+        let Some(definer) = account(tokens) else { return };
+        if kind.is("view") && after_first(tokens, "invoker").is_none() {
+            self.outline.view_definers.insert(definer.clone());
+        }
+        self.outline.definers.insert(definer);
     }
 
     fn items(&self) -> usize {
@@ -150,6 +171,9 @@ impl Builder {
             outline.definers.len(),
             self.created_accounts.len(),
             self.triggering.len(),
+            outline.parent_databases.len(),
+            outline.tablespaces.len(),
+            self.created_tablespaces.len(),
         ];
         names.into_iter().chain(others).sum()
     }
@@ -161,11 +185,12 @@ impl Builder {
         if is_kind("database schema") {
             return;
         }
-        let References { read, written, local_targets } = References::of(tokens);
+        let References { read, written, parents, local_targets } = References::of(tokens);
+        self.outline.parent_databases.extend(parents.into_iter().map(<[u8]>::to_vec));
         let all = || read.union(&written).map(|name| name.to_vec());
         self.outline.qualifiers.extend(all());
         if is_kind("view") {
-            self.view_qualifiers.extend(all());
+            self.outline.view_qualifiers.extend(all());
         } else if is_kind(ROUTINES) {
             self.outline.routine_qualifiers.extend(written.iter().map(|name| name.to_vec()));
         } else {
@@ -230,8 +255,11 @@ impl Builder {
             }
         } else if verb.is("drop") {
             for name in tokens.split(|token| *token == Token::Symbol(b',')) {
-                if let Some((key, _)) = self.target(name) {
-                    self.outline.tables.remove(&key);
+                if let Some((key, _)) = self.target(name)
+                    && self.outline.tables.remove(&key).is_some_and(|table| table.rows > 0)
+                {
+                    let (_, name) = key;
+                    self.outline.overwritten_table.get_or_insert(name);
                 }
             }
         } else if let Some(new_name) =
@@ -257,8 +285,20 @@ impl Builder {
         let is_union = after_first(definition, "mrg_myisam").is_some();
         let has_uncounted_rows = !is_view && after_first(definition, "select").is_some();
         let is_external = !is_view && has_external_engine(definition);
-        let table =
-            ClientTable { is_view: is_view || is_union, is_external, has_uncounted_rows, ..ClientTable::default() };
+        let is_versioned =
+            definition.array_windows().any(|[system, next]| system.is("system") && next.is("versioning"));
+        if let Some([Token::Symbol(b'='), Token::Quoted(name), ..] | [Token::Quoted(name), ..]) =
+            after_first(definition, "tablespace").filter(|_| !is_view)
+        {
+            self.outline.tablespaces.insert(name.clone());
+        }
+        let table = ClientTable {
+            is_view: is_view || is_union,
+            is_external,
+            is_versioned,
+            has_uncounted_rows,
+            ..ClientTable::default()
+        };
         self.outline.tables.insert(key, table);
     }
 
@@ -392,10 +432,25 @@ fn is_about_replication(verb: &Token, tokens: &[Token]) -> bool {
     }
 }
 
-/// Reads `USER@HOST` at the start of `tokens`.
+/// Whether a function declares that it is safe for the binary log. The declarations precede the body.
+fn is_declared(definition: &[Token]) -> bool {
+    let header = definition.split(|token| token.is("return")).next().unwrap_or_default();
+    header.array_windows().any(|[first, second]| {
+        (second.is("deterministic") && !first.is("not")) || (first.is_any("no reads") && second.is("sql"))
+    })
+}
+
+/// Reads `USER@HOST` or a role at the start of `tokens`.
 fn account(tokens: &[Token]) -> Option<Account> {
-    let [user, Token::Symbol(b'@'), host, ..] = tokens else { return None };
-    Some(Account { user: user.name()?.to_vec(), host: host.name()?.to_vec() })
+    match tokens {
+        [user, Token::Symbol(b'@'), host, ..] => {
+            Some(Account { user: user.name()?.to_vec(), host: Some(host.name()?.to_vec()) })
+        }
+        [role, ..] if !role.is_any("current_user current_role") => {
+            Some(Account { user: role.name()?.to_vec(), host: None })
+        }
+        _ => None,
+    }
 }
 
 /// Skips all of the `keywords` at the start of `tokens`, in any order.

@@ -24,6 +24,8 @@ pub(super) struct References<'t> {
     pub(super) read: BTreeSet<&'t [u8]>,
     /// The databases whose objects it may change or call.
     pub(super) written: BTreeSet<&'t [u8]>,
+    /// The databases that its foreign keys name.
+    pub(super) parents: BTreeSet<&'t [u8]>,
     /// The objects that it may change, and names without a database.
     pub(super) local_targets: BTreeSet<&'t [u8]>,
 }
@@ -77,7 +79,11 @@ impl<'t> References<'t> {
             let is_number = matches!(token, Token::Word(word) if word.iter().all(u8::is_ascii_digit));
             let is_variable_or_host = *previous == Token::Symbol(b'@');
             if let Some(name) = token.name().filter(|_| !is_number && !is_variable_or_host) {
-                scanner.add_qualifier(name, parts, rest);
+                if previous.is("references") {
+                    scanner.found.parents.insert(name);
+                } else {
+                    scanner.add_qualifier(name, parts, rest);
+                }
             }
             scanner.expects_object = false;
             previous = &Token::Symbol(b'.');

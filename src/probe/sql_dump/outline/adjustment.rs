@@ -12,6 +12,15 @@ pub enum Adjustment {
     CreatesPublicSchema,
     /// It switches off `transaction_timeout`, which only exists since version 17.
     SetsTransactionTimeout,
+    /// It sets the attributes and the password of a role, which may be the one that runs the restore.
+    DefinesRole {
+        /// The name of the role.
+        name: Vec<u8>,
+        /// Whether the role becomes a superuser that may log in.
+        is_administrator: bool,
+    },
+    /// It grants the membership in a role, and names the grantor.
+    NamesGrantor,
     /// It drops this database.
     DropsDatabase(Vec<u8>),
     /// It creates this database.
@@ -55,6 +64,15 @@ impl Adjustment {
         }
         if matches!(named(tokens, "create schema"), Some((b"public", []))) {
             return Some(Self::CreatesPublicSchema);
+        }
+        if let Some((name, options)) = named(tokens, "alter role")
+            && after(options, "with").is_some()
+        {
+            let is_administrator = ["superuser", "login"].iter().all(|word| after_first(options, word).is_some());
+            return Some(Self::DefinesRole { name: name.to_vec(), is_administrator });
+        }
+        if starts("grant") && after_first(tokens, "granted by").is_some() && after_first(tokens, "on").is_none() {
+            return Some(Self::NamesGrantor);
         }
         if starts("set transaction_timeout") {
             return Some(Self::SetsTransactionTimeout);

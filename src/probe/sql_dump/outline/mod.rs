@@ -49,10 +49,10 @@ pub struct DumpOutline {
     pub is_of_server: bool,
     /// The positions of the statements that a restore cannot always run as they are, in order.
     pub adjustments: Vec<(Range<u64>, Adjustment)>,
-    /// The roles that the dump makes superusers.
-    pub superusers: BTreeSet<Vec<u8>>,
-    /// The first superuser that granted the membership in a role.
-    pub granting_superuser: Option<Vec<u8>>,
+    /// Whether the dump uses the command `\restrict`.
+    pub is_restricted: bool,
+    /// The first table that the dump creates again after it has loaded rows into it.
+    pub overwritten_table: Option<Vec<u8>>,
     /// The tablespaces in which the dump stores objects.
     pub used_tablespaces: BTreeSet<Vec<u8>>,
     /// The tablespaces that the dump creates, by name.

@@ -117,6 +117,7 @@ impl OutlineBuilder {
 
     fn add_command(&mut self, text: &[u8], position: Range<u64>) {
         let (command, arguments) = text.split_at(text.iter().position(u8::is_ascii_whitespace).unwrap_or(text.len()));
+        self.outline.is_restricted |= command == b"restrict";
         if matches!(command, b"connect" | b"c") {
             let name = connected_database(arguments.trim_ascii_start());
             self.adjust(position, Adjustment::Connects(name.clone()));
@@ -240,8 +241,6 @@ impl OutlineBuilder {
             self.add_alteration(rest);
         } else if let Some(rest) = after(tokens, "copy") {
             self.add_copy(rest);
-        } else if after(tokens, "grant").is_some() {
-            self.add_grant(tokens);
         }
     }
 
@@ -380,6 +379,9 @@ impl OutlineBuilder {
         let is_partitioned = after_first(rest, "partition by").is_some();
         let has_uncounted_rows = after(rest, "as").is_some();
         self.current_database().foreign_tables.remove(&name);
+        if self.current_database().tables.get(&name).is_some_and(|earlier| earlier.rows > 0) {
+            self.outline.overwritten_table.get_or_insert_with(|| name.table.clone());
+        }
         *self.table(name) = DumpedTable { is_created: true, is_partitioned, parent, rows: 0, has_uncounted_rows };
     }
 
@@ -388,12 +390,8 @@ impl OutlineBuilder {
         if let Some(rest) = after(tokens, "system") {
             self.outline.changes_server = true;
             self.outline.changes_logging |= rest.iter().filter_map(Token::name).any(|name| name.starts_with(b"log"));
-        } else if let Some((name, options)) = named(tokens, "role").or_else(|| named(tokens, "user")) {
+        } else if let Some((_, options)) = named(tokens, "role").or_else(|| named(tokens, "user")) {
             self.outline.changes_server |= after(options, "in database").or_else(|| after(options, "for")).is_none();
-            if after(options, "with superuser").is_some() {
-                let is_new = self.outline.superusers.insert(name.to_vec());
-                self.charge(is_new, 0);
-            }
         } else if let Some(rest) = after(tokens, "table")
             && let Some((parent, rest)) = self.table_name(after_optional(rest, "only"))
             && let Some((partition, _)) = after(rest, "attach partition").and_then(|rest| self.table_name(rest))
@@ -403,13 +401,6 @@ impl OutlineBuilder {
                 partition.parent = Some(parent.clone());
             }
             self.table(parent).is_partitioned = true;
-        }
-    }
-
-    fn add_grant(&mut self, tokens: &[Token]) {
-        let grantor = after_first(tokens, "granted by").and_then(|rest| rest.first()?.name());
-        if let Some(grantor) = grantor.filter(|grantor| self.outline.superusers.contains(*grantor)) {
-            self.outline.granting_superuser.get_or_insert_with(|| grantor.to_vec());
         }
     }
 

@@ -1,6 +1,8 @@
 //! `veritar rehearse`: restores backups into temporary servers, and reports whether everything was restored and how
 //! long that took.
 
+mod chains;
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -10,28 +12,31 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
-    history_error, in_series, include_failed_backups, is_named_like_cluster_backup, read_rehearsals, without_rejected,
+    AuditOptions, history_error, in_series, include_failed_backups, read_rehearsals, without_rejected,
 };
 use veritar_core::{code, escaped_path, human_duration};
 use veritar_history::document::Overall;
 use veritar_history::{Grouping, TimeSource};
 use veritar_io::ArchivePath;
-use veritar_rehearse::{Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, WorkDir, rehearse_all};
+use veritar_rehearse::{
+    Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, VerifiedBackup, WorkDir, rehearse_all,
+};
 use veritar_report::{TextOutput, TextWriter, empty_directory};
-use veritar_verify::{Archive, FoundArchives, Progress, Verification};
+use veritar_verify::{FoundArchives, Verification, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
+use crate::cli::args::audit::{LevelArgs, repeated_options};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
-use crate::cli::read::batch::{Batch, Verified};
-use crate::cli::read::restorable::{accepting_unknown_products, batch_of, open};
+use crate::cli::read::batch::Batch;
+use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
+use chains::{Chain, ChainReader, Chosen, Link};
 
 /// The number of earlier runs whose recovery times are shown.
 const SHOWN_RUNS: usize = 5;
@@ -52,7 +57,8 @@ pub(crate) struct RehearseArgs {
     ///
     /// If you give a directory, veritar restores the newest archive of each series in it. A series is the sequence of
     /// archives that one backup job writes. The receipt of an archive names its series. Archives without receipts form
-    /// a series if their names differ only in date or version.
+    /// a series if their names differ only in date or version. If the newest archive is incremental, veritar restores
+    /// its whole chain.
     #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Directory for the restored data
@@ -106,6 +112,8 @@ pub(crate) struct RehearseArgs {
     #[command(flatten)]
     groups: GroupArgs,
     #[command(flatten)]
+    levels: LevelArgs,
+    #[command(flatten)]
     pub(crate) checks: CheckArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
@@ -116,9 +124,10 @@ const SUSPICIOUS_DURATION: Duration = Duration::from_hours(24);
 
 pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    let (archives, empty_directories) = newest_archives(&args.archives, &args.selection, &args.groups.grouping())?;
+    let (chosen, empty_directories) = newest_archives(&args.archives, &args.selection, &args.groups.grouping())?;
     check_arguments(args)?;
     let verifying = options::verify_options(&args.checks, &args.reading, None)?;
+    let archives: Vec<ArchivePath> = chosen.iter().map(|chosen| chosen.path.clone()).collect();
     let inputs = Inputs::new(&archives, &args.reading);
     let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
     ReportFile::check_distinct(&reports)?;
@@ -133,7 +142,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     clean_up(&work_parent)?;
     let mut batch = batch_of(archives, verifying, secrets);
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
-    let verified = verify_all(args, &mut batch);
+    let chains = verify_all(args, &chosen, &mut batch);
     let signals = Signals::register()?;
     let options = RehearsalOptions {
         work_parent,
@@ -142,13 +151,12 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         is_disposable: args.disposable_container,
         read: batch.options.read.clone(),
         checked_content: batch.options.judged_content.clone(),
+        repeated: repeated_options(&args.reading, &batch.options),
+        dump_verification: accepting_unknown_products(&VerifyOptions::default()),
         max_duration: args.max_duration,
         stop: Arc::clone(&signals.stop),
     };
-    let openers: Vec<_> = batch.archives.iter().map(|path| move || open(path)).collect();
-    let archives = batch.archives.iter().zip(&verified).zip(&openers);
-    let archives = archives.map(|((path, verified), open)| verified_archive(path, verified, open)).collect();
-    let mut rehearsals = rehearse_all(archives, &options, &mut &batch.secrets);
+    let mut rehearsals = rehearse_all(chains.iter().map(verified_backup).collect(), &options, &mut &batch.secrets);
     if let Some(signal) = signals.received() {
         output::print_error("cancelled; the restored data was deleted");
         return Ok(Exit::Signal(signal));
@@ -194,18 +202,17 @@ fn default_work_dir() -> PathBuf {
     }
 }
 
-/// Returns the archives to restore, and the named directories that contain no archive. Older archives of a series are
-/// not read.
+/// Returns the archives to restore, and the named directories that contain no archive.
 fn newest_archives(
     paths: &[ArchivePath],
     selection: &SelectionArgs,
     grouping: &Grouping,
-) -> Result<(Vec<ArchivePath>, Vec<ArchivePath>), CliError> {
+) -> Result<(Vec<Chosen>, Vec<ArchivePath>), CliError> {
     let mut archives = Vec::new();
     let mut empty_directories = Vec::new();
     for path in paths {
         if !path.is_directory() {
-            archives.push(path.clone());
+            archives.push(Chosen { path: path.clone(), earlier: None });
             continue;
         }
         let mut found = FoundArchives::default().at(std::slice::from_ref(path));
@@ -222,7 +229,7 @@ fn newest_archives(
 
 /// Returns the newest archive of each series. If the size of that archive shows that it is damaged, older archives are
 /// added as well, up to the first one that may be intact.
-fn newest_of_each_series(archives: &[ArchivePath], grouping: &Grouping) -> Vec<ArchivePath> {
+fn newest_of_each_series(archives: &[ArchivePath], grouping: &Grouping) -> Vec<Chosen> {
     let mut newest = Vec::new();
     for series in in_series(archives, grouping, |_| None) {
         if series.len() > 1
@@ -237,8 +244,9 @@ fn newest_of_each_series(archives: &[ArchivePath], grouping: &Grouping) -> Vec<A
             ));
         }
         // The series is sorted from oldest to newest.
-        for candidate in series.iter().rev() {
-            newest.push(candidate.archive.clone());
+        for (position, candidate) in series.iter().enumerate().rev() {
+            let earlier = series[..position].iter().map(|member| member.archive.clone()).collect();
+            newest.push(Chosen { path: candidate.archive.clone(), earlier: Some(earlier) });
             if !candidate.is_damaged {
                 break;
             }
@@ -265,26 +273,27 @@ fn clean_up(parent: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Verifies the archives of the batch, and returns the results in the same order.
-fn verify_all(args: &RehearseArgs, batch: &mut Batch) -> Vec<Verified> {
-    let as_typed = batch.options.clone();
-    let for_any_files = accepting_unknown_products(&as_typed);
-    let mut verified = Vec::new();
-    for path in batch.archives.clone() {
-        batch.options = if is_named_like_cluster_backup(&path.name()) { &as_typed } else { &for_any_files }.clone();
-        let progress = Arc::new(Progress::of_bytes(path.bytes()));
-        let _bar = Bar::start(args.reading.effort.shows_progress(), &path.name(), &BatchProgress::of(&progress));
-        verified.push(batch.verify_one(&path, None, as_typed.read.threads, &progress));
-    }
-    verified
+fn verify_all(args: &RehearseArgs, chosen: &[Chosen], batch: &mut Batch) -> Vec<Chain> {
+    let mut auditing = AuditOptions::at(Timestamp::now());
+    auditing.grouping = args.groups.grouping();
+    auditing.severities = batch.options.severities.clone();
+    args.levels.apply_to(&mut auditing);
+    batch.survey.profile = Some(Vec::new());
+
+    let (as_typed, shows_progress) = (batch.options.clone(), args.reading.effort.shows_progress());
+    let mut reader = ChainReader { batch, as_typed, auditing, shows_progress };
+    chosen.iter().map(|chosen| reader.read(chosen)).collect()
 }
 
-/// Returns the archive to restore. The error is a finished rehearsal that explains why the archive cannot be restored.
-fn verified_archive<'a>(
-    path: &ArchivePath,
-    verified: &'a Verified,
-    open: &'a dyn Fn() -> Archive,
-) -> Result<VerifiedArchive<'a>, Box<Rehearsal>> {
+/// Returns the backup to restore. The error is a finished rehearsal that explains why it cannot be restored.
+fn verified_backup(chain: &Chain) -> Result<VerifiedBackup<'_>, Box<Rehearsal>> {
+    let mut earlier = chain.links.iter().map(verified_archive).collect::<Result<Vec<_>, _>>()?;
+    let Some(newest) = earlier.pop() else { unreachable!("a chain ends with the chosen archive") };
+    let records = chain.links.iter().map(|link| &link.record).collect();
+    Ok(VerifiedBackup { newest, earlier, records, findings: &chain.findings })
+}
+
+fn verified_archive(Link { path, verified, .. }: &Link) -> Result<VerifiedArchive<'_>, Box<Rehearsal>> {
     let name = path.name();
     let error = match &verified.outcomes {
         Ok(outcomes) if path.is_directory() && !(outcomes.iter().all(is_postgres_dump) && path.file().is_some()) => {
@@ -297,7 +306,7 @@ fn verified_archive<'a>(
             return Err(Box::new(rehearsal));
         }
         Ok(outcomes) => match outcomes.last() {
-            Some(outcome) => return Ok(VerifiedArchive { outcome, duration: verified.time, open }),
+            Some(outcome) => return Ok(VerifiedArchive { outcome, duration: verified.time, path }),
             None => "no archive was read".to_owned(),
         },
         Err(error) => error.to_string(),

@@ -1,0 +1,163 @@
+//! Defines the commands of a restore, and spells them for bash.
+
+use veritar_core::shell_quoted;
+
+use crate::reading::{Reading, without_leading_dash};
+
+/// Makes a pipeline fail if any of its commands does.
+pub const PIPEFAIL: &str = "set -o pipefail";
+
+/// With these options, `sqlite3` ignores the user's `.sqliterc`, and stops at the first error.
+pub const SQLITE_OPTIONS: [&str; 4] = ["-batch", "-init", "/dev/null", "-bail"];
+/// The statement that checks an SQLite database.
+pub const SQLITE_CHECK: &str = "PRAGMA integrity_check";
+/// SQLite applies the files with these suffixes when it opens a database.
+pub const SQLITE_LOGS: [&str; 2] = ["-wal", "-journal"];
+
+/// A command of a restore. A `backup` is named as in its record. All other paths are below the current directory.
+#[derive(Debug)]
+#[expect(missing_docs, reason = "each variant explains its fields")]
+pub enum Command {
+    /// Creates an empty directory.
+    CreateDirectory(String),
+    /// Runs `veritar extract`.
+    Extract(Extraction),
+    /// Copies a `backup` that is a directory to the new directory `target`.
+    CopyDirectory { backup: String, target: String },
+    /// Verifies the copy in `directory`.
+    Verify { directory: String, reading: Reading },
+    /// Copies any logs next to the SQLite database `backup` into the directory `target`.
+    CopySqliteLogs { backup: String, target: String },
+    /// Pipes the output of `veritar restore-script` for `dump` into `client`. `database` is the new name, if any.
+    LoadDump { dump: String, database: Option<String>, reading: Reading, client: Client },
+    /// Loads the SQL in `dump` into the new SQLite database `file`.
+    LoadSqlite { dump: String, file: String },
+    /// Runs [`SQLITE_CHECK`] on a database.
+    CheckSqlite(String),
+    /// Creates the data `directory` of etcd from a `snapshot`.
+    RestoreEtcd { snapshot: String, directory: String },
+    /// Creates the data `directory` of Redis from a `snapshot`.
+    RestoreRedis { snapshot: String, directory: String },
+}
+
+/// The arguments of `veritar extract`.
+#[derive(Debug)]
+pub struct Extraction {
+    /// What is extracted.
+    pub source: Source,
+    /// The new directory.
+    pub target: String,
+    /// The options for reading the source.
+    pub reading: Reading,
+}
+
+/// The input of an [`Extraction`].
+#[derive(Debug)]
+pub enum Source {
+    /// A backup, followed by any increments.
+    Backups(Vec<String>),
+    /// A file that an earlier command has extracted.
+    Extracted(String),
+}
+
+/// A program that sends a restore script to its server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Client {
+    /// The client of PostgreSQL.
+    Psql,
+    /// The client of MySQL.
+    Mysql,
+    /// The client of MariaDB.
+    Mariadb,
+}
+
+impl Client {
+    pub(crate) fn program(self) -> &'static str {
+        match self {
+            Self::Psql => "psql",
+            Self::Mysql => "mysql",
+            Self::Mariadb => "mariadb",
+        }
+    }
+
+    /// Returns the arguments, apart from those that say how to reach the server.
+    pub fn arguments(self) -> &'static [&'static str] {
+        match self {
+            // `-X` ignores the user's `.psqlrc`.
+            Self::Psql => &["-X", "-q", "-d", "postgres"],
+            // `--skip-force` overrules an option file that tells the client to continue after errors.
+            Self::Mysql | Self::Mariadb => &["--skip-force", "--max-allowed-packet=1G"],
+        }
+    }
+}
+
+impl Command {
+    /// Returns the command as lines for bash. All paths in them are quoted.
+    pub fn lines(&self) -> Vec<String> {
+        let sqlite = |file: &str| format!("sqlite3 {} {}", SQLITE_OPTIONS.join(" "), quoted(file));
+        match self {
+            Self::CreateDirectory(directory) => vec![create_directory(directory)],
+            Self::Extract(extraction) => vec![extraction.line()],
+            Self::CopyDirectory { backup, target } => {
+                vec![create_directory(target), format!("cp -a {}/. {}", quoted(backup), quoted(target))]
+            }
+            Self::Verify { directory, reading } => vec![format!("veritar verify {}{reading}", quoted(directory))],
+            Self::CopySqliteLogs { backup, target } => {
+                let (log, target) = (format!("{}\"$log\"", quoted(backup)), quoted(target));
+                let copy = format!("if test -e {log}; then cp {log} {target}/; fi");
+                vec![format!("for log in {}; do {copy}; done", SQLITE_LOGS.join(" "))]
+            }
+            Self::LoadDump { dump, database, reading, client } => {
+                let name = database.as_ref().map(|name| format!(" --database {name}")).unwrap_or_default();
+                let client = format!("{} {}", client.program(), client.arguments().join(" "));
+                vec![
+                    PIPEFAIL.to_owned(),
+                    format!("veritar restore-script {}{name}{reading} |\n  {client}", quoted(dump)),
+                ]
+            }
+            Self::LoadSqlite { dump, file } => vec![
+                stop_if(&format!("test -e {}", quoted(file)), &format!("{file} exists already")),
+                format!("{} < {}", sqlite(file), quoted(dump)),
+            ],
+            Self::CheckSqlite(file) => vec![format!("{} '{SQLITE_CHECK}' | grep -x ok", sqlite(file))],
+            // `etcdctl` cannot restore a snapshot since etcd 3.6.
+            Self::RestoreEtcd { snapshot, directory } => vec![
+                "tool=$(command -v etcdutl || echo etcdctl)".to_owned(),
+                format!(
+                    "ETCDCTL_API=3 \"$tool\" snapshot restore {} --data-dir {}",
+                    quoted(snapshot),
+                    quoted(directory)
+                ),
+            ],
+            Self::RestoreRedis { snapshot, directory } => {
+                vec![create_directory(directory), format!("cp {} {}/dump.rdb", quoted(snapshot), quoted(directory))]
+            }
+        }
+    }
+}
+
+impl Extraction {
+    fn line(&self) -> String {
+        let mut sources: Vec<String> = match &self.source {
+            Source::Backups(backups) => backups.iter().map(|backup| quoted(backup)).collect(),
+            Source::Extracted(path) => vec![quoted(path)],
+        };
+        if sources.len() > 1 {
+            sources.insert(1, "--increments".to_owned());
+        }
+        format!("veritar extract {} --to {}{}", sources.join(" "), quoted(&self.target), self.reading)
+    }
+}
+
+/// Returns a line that ends the step with `message` if `condition` holds.
+pub fn stop_if(condition: &str, message: &str) -> String {
+    format!("if {condition}; then\n  echo '{message}' >&2; exit 1\nfi")
+}
+
+fn create_directory(path: &str) -> String {
+    format!("mkdir {}", quoted(path))
+}
+
+fn quoted(path: &str) -> String {
+    shell_quoted(&without_leading_dash(path))
+}

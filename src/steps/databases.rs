@@ -1,0 +1,242 @@
+//! Builds the steps that load extracted dumps into their servers.
+//!
+//! The steps for PostgreSQL and MySQL run the output of `veritar restore-script`, which a rehearsal runs too. Each step
+//! stops at the first error, and never replaces existing data.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use veritar_core::{base_name_str, escaped_short, shell_quoted};
+use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
+
+use crate::Step;
+use crate::command::{Client, Command, Extraction, Source};
+use crate::reading::{Reading, UserOptions};
+
+const CHECKED_BY_SCRIPT: &str = "the script names what is missing before it changes anything";
+
+/// The maximum length of the part of a new name that comes from the dump. PostgreSQL allows 63 bytes in total.
+const MAX_NAME_CHARS: usize = 45;
+
+/// A dump or database in the directory that the first step has filled.
+pub(crate) struct Dump {
+    pub(crate) database: Database,
+    /// The path of the extracted member.
+    member_path: String,
+    /// The beginning of the names of further files for this dump. It needs no quotes.
+    spare_path: String,
+    /// The name to use for a database whose dump states none.
+    stem: String,
+    /// The options for the member, if it is compressed, encrypted or a tar.
+    unpacking: Reading,
+    reading: Reading,
+}
+
+impl Dump {
+    /// Returns the dumps and databases of `archive` once it is in `directory`, in the order of their restore.
+    pub(crate) fn all_in(archive: &ArchiveRecord, label: &str, directory: &str, options: &UserOptions) -> Vec<Self> {
+        let is_single_file = archive.packaging().is_single_file();
+        let mut found = archive.all_databases();
+        if is_single_file {
+            found.iter_mut().for_each(|database| database.member = Database::extracted_name(archive.file_name()));
+        }
+        // The script in a dump of the directory format is only for people to read.
+        let directories = found.iter().filter(|database| database.kind == DatabaseKind::PostgresDirectory);
+        let scripts: Vec<_> = directories.map(|dump| Path::new(&dump.member).join("restore.sql")).collect();
+        found.retain(|database| scripts.iter().all(|script| script != Path::new(&database.member)));
+
+        let revision = |database: &Database| database.replica.as_ref().map(|replica| replica.revision);
+        found.sort_by_key(|database| (database.kind, !database.has_accounts(), Reverse(revision(database))));
+        // All members of an etcd cluster are restored from its newest snapshot.
+        let mut clusters = BTreeSet::new();
+        found.retain(|database| database.replica.as_ref().is_none_or(|own| clusters.insert(own.membership.clone())));
+
+        let locate = |(database, number): (Database, usize)| {
+            let is_whole_archive = is_single_file || database.member.is_empty();
+            let name = if is_whole_archive { label } else { base_name_str(&database.member) };
+            Self {
+                member_path: format!("{directory}/{}", database.member).trim_end_matches('/').to_owned(),
+                spare_path: format!("{directory}-dump{number}"),
+                stem: name.split('.').next().unwrap_or_default().to_owned(),
+                unpacking: Reading::decrypting(&[archive], options),
+                reading: Reading::of(&[archive], options),
+                database,
+            }
+        };
+        found.into_iter().zip(1..).map(locate).collect()
+    }
+
+    /// Returns the command that creates [`Self::path`], unless the first step has done that.
+    fn unpack(&self) -> Option<Command> {
+        let (source, target) = (Source::Extracted(self.member_path.clone()), self.spare_path.clone());
+        self.database
+            .is_packed
+            .then(|| Command::Extract(Extraction { source, target, reading: self.unpacking.clone() }))
+    }
+
+    /// Returns the path of the file or directory that a client reads.
+    fn path(&self) -> String {
+        match self.database.kind {
+            _ if !self.database.is_packed => self.member_path.clone(),
+            DatabaseKind::PostgresDirectory => self.spare_path.clone(),
+            _ => format!("{}/{}", self.spare_path, Database::extracted_name(&self.database.member)),
+        }
+    }
+
+    fn load(&self, new_name: Option<&str>, client: Client) -> Vec<Command> {
+        let database = new_name.map(str::to_owned);
+        vec![Command::LoadDump { dump: self.path(), database, reading: self.reading.clone(), client }]
+    }
+}
+
+/// Counts how often the steps of a report have used each name for a new database. Several series can hold dumps of the
+/// same database, and their steps may run on the same server.
+#[derive(Debug, Default)]
+pub struct DatabaseNames(BTreeMap<String, usize>);
+
+/// Returns a step for each dump, and one for all SQLite databases.
+pub(crate) fn steps(dumps: &[Dump], names: &mut DatabaseNames) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for dump in dumps {
+        let name = new_name(dump, &mut names.0);
+        let mut step = match dump.database.kind {
+            DatabaseKind::PostgresServer => postgres_server(dump),
+            DatabaseKind::PostgresSql | DatabaseKind::PostgresCustom | DatabaseKind::PostgresDirectory => {
+                postgres(dump, &name)
+            }
+            DatabaseKind::Mysql => mysql(dump, &name),
+            DatabaseKind::SqliteSql => sqlite_sql(dump),
+            DatabaseKind::EtcdSnapshot => etcd(dump),
+            DatabaseKind::RedisSnapshot => redis(dump),
+            DatabaseKind::Sqlite => continue,
+        };
+        step.commands.splice(0..0, dump.unpack());
+        steps.push(step);
+    }
+
+    let files: Vec<&Dump> = dumps.iter().filter(|dump| dump.database.kind == DatabaseKind::Sqlite).collect();
+    if !files.is_empty() {
+        steps.push(sqlite_files(&files));
+    }
+    steps
+}
+
+/// Returns a name such as `shop_restored`, which needs no quotes in the shell or in SQL. `uses` counts the earlier
+/// names.
+fn new_name(dump: &Dump, uses: &mut BTreeMap<String, usize>) -> String {
+    let original = dump.database.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(&dump.stem);
+    let safe = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '_' };
+    let name: String = original.chars().map(safe).take(MAX_NAME_CHARS).collect();
+    let count = uses.entry(name.clone()).or_default();
+    *count += 1;
+    if *count == 1 { format!("{name}_restored") } else { format!("{name}_restored{count}") }
+}
+
+fn postgres_needs(dump: &Dump) -> Vec<String> {
+    let major = dump.database.version.as_deref().and_then(|version| version.split(['.', ' ']).next());
+    let version = major.map(|major| format!(" {} or later", escaped_short(major.as_bytes()))).unwrap_or_default();
+    vec![
+        format!("a PostgreSQL server{version}, and access as a superuser; set PGHOST, PGUSER and PGPASSWORD if needed"),
+        format!("the extensions that the dump uses; {CHECKED_BY_SCRIPT}"),
+    ]
+}
+
+fn postgres(dump: &Dump, new_name: &str) -> Step {
+    // SQL states its database only if it was written with `--create`, in order to be restored under that name.
+    let keeps_name = |name: &&String| dump.database.kind == DatabaseKind::PostgresSql && *name != "postgres";
+    let own_name = dump.database.name.as_ref().filter(keeps_name).map(|name| escaped_short(name.as_bytes()));
+    let mut needs = postgres_needs(dump);
+    needs.extend(own_name.iter().map(|name| format!("no database {name} on that server, because the dump creates it")));
+    let name = own_name.as_deref().unwrap_or(new_name);
+    Step {
+        action: format!("Restore the PostgreSQL dump into the new database {name}"),
+        warning: Some("Roles that the dump needs and the server lacks are created without the right to log in."),
+        needs,
+        commands: dump.load(own_name.is_none().then_some(new_name), Client::Psql),
+        check: Some(format!("`psql -d {} -c '\\dt *.*'` lists your tables", shell_quoted(name))),
+    }
+}
+
+fn postgres_server(dump: &Dump) -> Step {
+    let mut needs = postgres_needs(dump);
+    needs.push("no databases or tables on that server yet".to_owned());
+    Step {
+        action: "Restore the roles and databases of PostgreSQL into a new server".to_owned(),
+        warning: Some(
+            "The roles get their passwords from the old server. If the dump has databases, so does your own, at the end.",
+        ),
+        needs,
+        commands: dump.load(None, Client::Psql),
+        check: Some("`psql -l` lists your databases".to_owned()),
+    }
+}
+
+fn mysql(dump: &Dump, name: &str) -> Step {
+    let is_of_mysql = dump.database.version.as_ref().is_some_and(|version| !version.contains("MariaDB"));
+    let (client, other) = if is_of_mysql { (Client::Mysql, Client::Mariadb) } else { (Client::Mariadb, Client::Mysql) };
+    let (program, other) = (client.program(), other.program());
+    Step {
+        action: format!("Restore the MySQL or MariaDB dump into the new database {name}, or into those that it names"),
+        warning: Some(
+            "Missing definers are created as locked accounts, and existing ones get the rights that they have on the \
+             original database. Events are disabled.",
+        ),
+        needs: vec![
+            format!("a server, and access as an administrator; if you have no `{program}`, use `{other}`"),
+            format!(
+                "for some dumps, log_bin_trust_function_creators or a larger max_allowed_packet; {CHECKED_BY_SCRIPT}"
+            ),
+        ],
+        commands: dump.load(Some(name), client),
+        check: Some(format!("`{program} -e 'SHOW DATABASES'` lists the new databases")),
+    }
+}
+
+fn redis(dump: &Dump) -> Step {
+    let directory = format!("{}.redis", dump.spare_path);
+    Step {
+        action: format!("Copy the Redis snapshot into the new data directory {directory}"),
+        warning: Some("With `appendonly yes`, Redis ignores the snapshot. Enable that setting only after the start."),
+        commands: vec![Command::RestoreRedis { snapshot: dump.path(), directory: directory.clone() }],
+        check: Some(format!("`redis-server --dir {directory} --appendonly no` has your keys")),
+        ..Step::default()
+    }
+}
+
+fn sqlite_sql(dump: &Dump) -> Step {
+    let file = format!("{}.sqlite", dump.spare_path);
+    Step {
+        action: format!("Restore the SQLite dump into the new file {file}"),
+        commands: vec![Command::LoadSqlite { dump: dump.path(), file: file.clone() }],
+        check: Some(format!("`sqlite3 {file} .tables` lists your tables")),
+        ..Step::default()
+    }
+}
+
+fn sqlite_files(files: &[&Dump]) -> Step {
+    let commands = |dump: &&Dump| dump.unpack().into_iter().chain([Command::CheckSqlite(dump.path())]);
+    Step {
+        action: "Check the SQLite files, which a program can use as they are".to_owned(),
+        commands: files.iter().flat_map(commands).collect(),
+        check: Some("the output is `ok` for each file".to_owned()),
+        ..Step::default()
+    }
+}
+
+fn etcd(dump: &Dump) -> Step {
+    let directory = format!("{}.etcd", dump.spare_path);
+    Step {
+        action: format!("Restore the etcd snapshot into the new data directory {directory}"),
+        warning: dump.database.replica.is_some().then_some(
+            "Restore every member of the cluster from this one snapshot. Members that start from different snapshots \
+             keep different data.",
+        ),
+        needs: vec![
+            "etcdutl or, before etcd 3.5, etcdctl".to_owned(),
+            "for several members, the options --name, --initial-cluster and --initial-advertise-peer-urls".to_owned(),
+        ],
+        commands: vec![Command::RestoreEtcd { snapshot: dump.path(), directory: directory.clone() }],
+        check: Some(format!("etcd starts with `--data-dir {directory}`, and has your keys")),
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds the options that veritar needs to read a backup again as the audit has read it.
+
+use std::fmt;
+
+use veritar_core::Protection;
+use veritar_core::code::{self, Code};
+use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_io::ObjectUrl;
+
+/// The user's options that the steps repeat.
+#[derive(Debug, Clone, Default)]
+pub struct UserOptions {
+    /// The quoted options that name files with secrets. If there are none, veritar asks for the passphrase.
+    pub secrets: String,
+    /// An option that has supplied a passphrase, but whose value is secret itself or will be gone.
+    pub unrepeatable_secret: Option<&'static str>,
+    /// The values of `--limit`.
+    pub limits: Vec<String>,
+    /// The codes that the user has set to less than an error.
+    pub lowered: Vec<&'static Code>,
+}
+
+/// The options with which one command reads its input.
+#[derive(Debug, Clone, Default)]
+pub struct Reading {
+    /// The codes that are only warnings.
+    pub accepted: Vec<&'static Code>,
+    secrets: String,
+    limits: Vec<String>,
+    allows_unauthenticated: bool,
+}
+
+impl Reading {
+    /// Returns the options for `archives`, or for a file in them, apart from the secrets.
+    pub(crate) fn of(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
+        let findings = || archives.iter().flat_map(|archive| &archive.findings);
+        let occurs = |code: &&Code| findings().any(|finding| finding.code == code.id);
+        let can_stop = |code: &&Code| code.severity == code::Severity::Error;
+        Self {
+            accepted: options.lowered.iter().copied().filter(occurs).filter(can_stop).collect(),
+            limits: options.limits.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Like [`Self::of`], for input that may be encrypted.
+    pub(crate) fn decrypting(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
+        let allows_unauthenticated = archives.iter().copied().any(is_unauthenticated);
+        Self { secrets: options.secrets.clone(), allows_unauthenticated, ..Self::of(archives, options) }
+    }
+
+    pub(crate) fn accept(&mut self, code: &'static Code) {
+        if !self.accepted.contains(&code) {
+            self.accepted.push(code);
+        }
+    }
+}
+
+/// Formats the options for bash, each after a space.
+impl fmt::Display for Reading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.secrets.is_empty() {
+            write!(f, " {}", self.secrets)?;
+        }
+        if self.allows_unauthenticated {
+            f.write_str(" --allow-unauthenticated")?;
+        }
+        self.limits.iter().try_for_each(|limit| write!(f, " --limit {}", veritar_core::shell_quoted(limit)))?;
+        self.accepted.iter().try_for_each(|code| write!(f, " --severity {}=warning", code.id))
+    }
+}
+
+/// Returns whether the archive is encrypted with a passphrase.
+pub fn needs_passphrase(archive: &ArchiveRecord) -> bool {
+    archive.packaging().layers.iter().any(|layer| layer.protection.accepts_passphrase())
+}
+
+/// Returns whether a layer is encrypted only to public keys, so that no passphrase opens it.
+pub fn needs_secret_key(archive: &ArchiveRecord) -> bool {
+    archive.packaging().layers.iter().any(|layer| layer.protection == Protection::Key)
+}
+
+/// Returns whether veritar reads the archive only with `--allow-unauthenticated`. Such an archive is part of a restore
+/// only if the user has given that option to the audit.
+pub fn is_unauthenticated(archive: &ArchiveRecord) -> bool {
+    archive.findings.iter().any(|finding| finding.code == code::OPENPGP_NO_INTEGRITY.id)
+}
+
+/// Returns the codes that would stop an extraction, although the audit has accepted the archive with them. The rules of
+/// a product or the user's settings can be more lenient than `veritar extract`.
+pub fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'static Code> {
+    let has = |code: &&Code| archive.findings.iter().any(|finding| finding.code == code.id);
+    let irregular_end = [&code::RULE_TAR_POLICY, &code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
+    let archive_form = irregular_end.iter().any(has).then_some(&code::RULE_TAR_POLICY);
+    let salvage_mark = Some(&code::SALVAGE_UNPROVED).filter(has);
+    archive_form.into_iter().chain(salvage_mark).filter(|_| archive.verdict == Overall::Pass)
+}
+
+/// Returns whether the archive is in an object store or on a web server.
+pub fn is_remote(archive: &ArchiveRecord) -> bool {
+    ObjectUrl::parse(&archive.source).is_some()
+}
+
+/// Returns whether `url` is that of a web server.
+pub fn is_web(url: &str) -> bool {
+    url.starts_with("http")
+}
+
+/// Spells a path so that no program mistakes it for an option.
+pub fn without_leading_dash(path: &str) -> String {
+    let prefix = if path.starts_with('-') { "./" } else { "" };
+    format!("{prefix}{path}")
+}
