@@ -55,7 +55,7 @@ fn an_audit_names_what_was_lost_and_nothing_else() {
         assert_eq!((exit, lost_names(&series["lost_items"])), (expected_exit, Vec::from_iter(lost)), "{tar}: {change}");
 
         if lost.is_some() && tar == "tar" {
-            let step = series["steps"].as_array().unwrap().last().unwrap()["command"].as_str().unwrap();
+            let step = series["steps"].as_array().unwrap().iter().nth_back(1).unwrap()["command"].as_str().unwrap();
             shell.ok(&format!("{step}\ntar -C recovered-* -df b/site-2030-01-02.tar"));
             let text = shell.run(&format!("{AUDIT} --quiet")).1;
             let option = text.split('`').find(|quoted| quoted.starts_with("--accept-loss")).unwrap();

@@ -53,7 +53,7 @@ fn a_pax_header_may_list_a_large_directory() {
         format=--format=pax; chain 'seq -f "site/%090.0f" 30 | xargs touch'
         follow b --limit extension-bytes=2000 > log; diff -r by-tar/site restored-site/site
         grep -q extension-bytes=2000 steps
-        tar -H pax --pax-option "comment:=$(seq -s , 900)" -cf other.tar site/data
+        tar -H pax --pax-option "comment:=$(seq -s - 900)" -cf other.tar site/data
         if veritar verify --allow-unknown --limit extension-bytes=2000 other.tar > log; then exit 1; fi"#
     ));
 }
