@@ -1,6 +1,6 @@
 //! Writes the script that restores a dump on a real server.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use veritar_archive::{SqlEngine, is_postgres_dump};
@@ -83,8 +83,13 @@ pub fn write_restore_script(
         ScriptFormat::PostgresSql => postgres::write_script(&Dump::Plain(&source), database, context, out, warn),
         ScriptFormat::Mysql => mysql::write_script(&source, database, context, out, warn),
     };
-    written?.map_err(|error| {
-        Failure::InputOutput(format!("the restore is incomplete, because its script could not be written: {error}"))
+    written?.map_err(|error| match error.kind() {
+        ErrorKind::BrokenPipe => {
+            Failure::InputOutput("the client has ended before the script; see its error".to_owned())
+        }
+        _ => {
+            Failure::InputOutput(format!("the restore is incomplete, because its script could not be written: {error}"))
+        }
     })
 }
 

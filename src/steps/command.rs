@@ -20,6 +20,8 @@ pub const SQLITE_LOGS: [&str; 2] = ["-wal", "-journal"];
 pub enum Command {
     /// Creates an empty directory.
     CreateDirectory(String),
+    /// Ends the step successfully if this path does not exist.
+    EndUnlessPresent(String),
     /// Runs `veritar extract`.
     Extract(Extraction),
     /// Copies a `backup` that is a directory to the new directory `target`.
@@ -97,6 +99,12 @@ impl Command {
         let sqlite = |file: &str| format!("sqlite3 {} {}", SQLITE_OPTIONS.join(" "), quoted(file));
         match self {
             Self::CreateDirectory(directory) => vec![create_directory(directory)],
+            Self::EndUnlessPresent(path) => {
+                vec![format!(
+                    "test -e {} || {{ echo 'a later backup has deleted or moved this'; exit 0; }}",
+                    quoted(path)
+                )]
+            }
             Self::Extract(extraction) => vec![extraction.line()],
             Self::CopyDirectory { backup, target } => {
                 vec![create_directory(target), format!("cp -a {}/. {}", quoted(backup), quoted(target))]

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use veritar_core::{base_name_str, escaped_short, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
+use veritar_history::stable_path;
 
 use crate::Step;
 use crate::command::{Client, Command, Extraction, Source};
@@ -31,16 +32,33 @@ pub(crate) struct Dump {
     /// The options for the member, if it is compressed, encrypted or a tar.
     unpacking: Reading,
     reading: Reading,
+    /// Whether it is from an earlier archive of a chain, so that a later one may have deleted it.
+    is_inherited: bool,
 }
 
 impl Dump {
-    /// Returns the dumps and databases of `archive` once it is in `directory`, in the order of their restore.
-    pub(crate) fn all_in(archive: &ArchiveRecord, label: &str, directory: &str, options: &UserOptions) -> Vec<Self> {
+    /// Returns the dumps and databases of `archive`, and those that it inherits from the `earlier` ones of its chain,
+    /// once they are in `directory`. They are in the order of their restore.
+    pub(crate) fn all_in(
+        archive: &ArchiveRecord,
+        earlier: &[&ArchiveRecord],
+        label: &str,
+        directory: &str,
+        options: &UserOptions,
+    ) -> Vec<Self> {
         let is_single_file = archive.packaging().is_single_file();
         let mut found = archive.all_databases();
         if is_single_file {
             found.iter_mut().for_each(|database| database.member = Database::extracted_name(archive.file_name()));
         }
+        let own: BTreeSet<String> = found.iter().map(|database| database.member.clone()).collect();
+        for link in earlier.iter().rev() {
+            // A dump with a newer date in its name replaces the older ones.
+            let name = |database: &Database| stable_path(database.member.as_bytes());
+            let known: BTreeSet<String> = found.iter().map(name).collect();
+            found.extend(link.all_databases().into_iter().filter(|database| !known.contains(&name(database))));
+        }
+        let chain = [earlier, &[archive]].concat();
         // The script in a dump of the directory format is only for people to read.
         let directories = found.iter().filter(|database| database.kind == DatabaseKind::PostgresDirectory);
         let scripts: Vec<_> = directories.map(|dump| Path::new(&dump.member).join("restore.sql")).collect();
@@ -59,8 +77,9 @@ impl Dump {
                 member_path: format!("{directory}/{}", database.member).trim_end_matches('/').to_owned(),
                 spare_path: format!("{directory}-dump{number}"),
                 stem: name.split('.').next().unwrap_or_default().to_owned(),
-                unpacking: Reading::decrypting(&[archive], options),
-                reading: Reading::of(&[archive], options),
+                unpacking: Reading::decrypting(&chain, options),
+                reading: Reading::of(&chain, options),
+                is_inherited: !own.contains(&database.member),
                 database,
             }
         };
@@ -109,15 +128,19 @@ pub(crate) fn steps(dumps: &[Dump], names: &mut DatabaseNames) -> Vec<Step> {
             DatabaseKind::SqliteSql => sqlite_sql(dump),
             DatabaseKind::EtcdSnapshot => etcd(dump),
             DatabaseKind::RedisSnapshot => redis(dump),
+            DatabaseKind::Sqlite if dump.is_inherited => sqlite_files(vec![Command::CheckSqlite(dump.path())]),
             DatabaseKind::Sqlite => continue,
         };
-        step.commands.splice(0..0, dump.unpack());
+        let condition = dump.is_inherited.then(|| Command::EndUnlessPresent(dump.member_path.clone()));
+        step.commands.splice(0..0, condition.into_iter().chain(dump.unpack()));
         steps.push(step);
     }
 
-    let files: Vec<&Dump> = dumps.iter().filter(|dump| dump.database.kind == DatabaseKind::Sqlite).collect();
-    if !files.is_empty() {
-        steps.push(sqlite_files(&files));
+    let files = dumps.iter().filter(|dump| dump.database.kind == DatabaseKind::Sqlite && !dump.is_inherited);
+    let checks: Vec<Command> =
+        files.flat_map(|dump| dump.unpack().into_iter().chain([Command::CheckSqlite(dump.path())])).collect();
+    if !checks.is_empty() {
+        steps.push(sqlite_files(checks));
     }
     steps
 }
@@ -184,6 +207,7 @@ fn mysql(dump: &Dump, name: &str) -> Step {
         ),
         needs: vec![
             format!("a server, and access as an administrator; if you have no `{program}`, use `{other}`"),
+            "if routines in the dump build statements, a server without data, or else no `--database`".to_owned(),
             format!(
                 "for some dumps, log_bin_trust_function_creators or a larger max_allowed_packet; {CHECKED_BY_SCRIPT}"
             ),
@@ -214,11 +238,10 @@ fn sqlite_sql(dump: &Dump) -> Step {
     }
 }
 
-fn sqlite_files(files: &[&Dump]) -> Step {
-    let commands = |dump: &&Dump| dump.unpack().into_iter().chain([Command::CheckSqlite(dump.path())]);
+fn sqlite_files(commands: Vec<Command>) -> Step {
     Step {
         action: "Check the SQLite files, which a program can use as they are".to_owned(),
-        commands: files.iter().flat_map(commands).collect(),
+        commands,
         check: Some("the output is `ok` for each file".to_owned()),
         ..Step::default()
     }

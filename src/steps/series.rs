@@ -35,7 +35,7 @@ impl SeriesRestore<'_> {
 
     /// Returns the steps that restore everything.
     pub fn steps(&self, names: &mut DatabaseNames) -> Vec<Step> {
-        let Some(newest) = self.archives.last() else { return Vec::new() };
+        let Some((newest, earlier)) = self.archives.split_last() else { return Vec::new() };
         let directory = self.directory();
         let mut steps = vec![files::step(self.archives, &directory, self.options)];
         if files::is_inner_chain(self.archives) {
@@ -43,7 +43,7 @@ impl SeriesRestore<'_> {
             return steps;
         }
 
-        let dumps = Dump::all_in(newest, self.label, &directory, self.options);
+        let dumps = Dump::all_in(newest, earlier, self.label, &directory, self.options);
         steps.extend(databases::steps(&dumps, names));
         steps.extend(self.last_step(newest, &dumps));
         steps
@@ -62,10 +62,13 @@ impl SeriesRestore<'_> {
         let has = |kind| losses.iter().any(|loss| loss.kind == kind);
         let mut needs = Vec::new();
         if has(ItemKind::Database) || has(ItemKind::Table) {
-            needs.push("if the data is in a dump, load that first; `veritar audit DUMP` prints the steps".to_owned());
+            needs.push(
+                "if the data is in a dump, load that on a spare server; `veritar audit DUMP` prints the steps"
+                    .to_owned(),
+            );
         }
         if has(ItemKind::Table) {
-            needs.push("use another name for that database, and copy only the rows of the lost table".to_owned());
+            needs.push("copy only the rows of the lost table from there".to_owned());
         }
         let place = if losses.len() == 1 { "its place" } else { "their places" };
         let action = format!("Put {subjects} from {directory} in {place}, and leave the other, outdated data there");

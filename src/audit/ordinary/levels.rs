@@ -143,7 +143,8 @@ fn recorded_extent(member: &Member<'_>, has_levels: bool, options: &AuditOptions
     let record = member.file.record()?;
     let (facts, chain) = (record.facts(), record.receipt.as_ref().and_then(|receipt| receipt.chain.as_deref()));
     let is_incremental_by_receipt = chain.is_some_and(|chain| chain.is_incremental);
-    let is_incremental = match member.dated.level {
+    let is_declared_full = options.series.full.iter().any(|full| full == record.file_name());
+    let is_incremental = match is_declared_full.then_some(Level::Full).or(member.dated.level) {
         // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
         _ if chain.is_some_and(|chain| chain.snapshot.is_some()) => is_incremental_by_receipt,
         Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,

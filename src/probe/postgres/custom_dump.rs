@@ -24,7 +24,7 @@ use super::rows_decoder::RowsDecoder;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::restored::DumpObjects;
 use crate::result::{ContentFault, ProbeResult};
-use crate::sql_dump::{ShellCommands, Utf8Check};
+use crate::sql_dump::{ShellCommands, StreamFinder, Utf8Check};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-custom-dump",
@@ -115,6 +115,8 @@ struct CustomDumpProbe {
     /// The objects that a restore of the dump would create.
     restored: DumpObjects,
     shell_commands: ShellCommands,
+    /// Looks for the start of another dump, once this one is complete.
+    next_dump: Option<StreamFinder>,
     result: ProbeResult,
     /// The line ends at the start of the dump, where the table of contents holds SQL statements.
     line_ends: LineEndingCounts,
@@ -195,6 +197,13 @@ impl CustomDumpProbe {
         }
     }
 
+    fn find_next_dump(&mut self, bytes: &[u8]) {
+        if self.next_dump.take_if(|finder| finder.find(bytes).is_some()).is_some() {
+            let message = "a second dump follows, which pg_restore ignores; write each dump to a file of its own";
+            self.result.add_fault(&code::POSTGRES_BLOCK, self.offset, message);
+        }
+    }
+
     fn parse_pending(&mut self) {
         let mut pending = std::mem::take(&mut self.pending);
         let parsed = self.parse(&pending);
@@ -207,6 +216,7 @@ impl CustomDumpProbe {
         let mut parsed = 0_usize;
         while let Some(rest) = bytes.get(parsed..).filter(|rest| !rest.is_empty()) {
             if matches!(self.state, State::InSecondContents | State::Ended) {
+                self.find_next_dump(rest);
                 return bytes.len();
             }
             // The parser never sees more than the limit, so the result does not depend on how the input is split.
@@ -338,6 +348,8 @@ impl CustomDumpProbe {
     fn read_block(&mut self, fields: &mut Fields<'_>) -> Option<()> {
         let kind = fields.byte()?;
         if !matches!(kind, ROWS_BLOCK | LARGE_OBJECTS_BLOCK) {
+            self.next_dump = self.missing_blocks.is_empty().then(|| StreamFinder::new(b"PGDMP\x01"));
+            self.find_next_dump(&[kind]);
             // A table of contents begins with its number of entries, stored as the sign byte 0 and four more bytes.
             let may_be_second_contents = self.missing_blocks.is_empty() && kind == 0;
             if may_be_second_contents && fields.bytes(4)? == &self.entries.to_le_bytes()[..] {

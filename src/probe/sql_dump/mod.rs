@@ -51,7 +51,6 @@ use cutoff::Cutoff;
 use lines::LineReader;
 use script::ScriptReader;
 use statements::StatementReader;
-use stream_finder::StreamFinder;
 
 pub use client::{Account, ClientOutline, ClientOutlineReader, ClientTable};
 pub use end_marker::has_dump_end_marker;
@@ -60,6 +59,7 @@ pub use outline::{
     SqlStatement, TableName,
 };
 pub(crate) use shell_commands::ShellCommands;
+pub(crate) use stream_finder::StreamFinder;
 pub(crate) use utf8::Utf8Check;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {

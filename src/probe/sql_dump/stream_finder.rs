@@ -2,19 +2,19 @@
 
 use memchr::memmem::Finder;
 
-pub(super) struct StreamFinder {
+pub(crate) struct StreamFinder {
     finder: Finder<'static>,
     /// The last bytes of the earlier pieces, which could be the start of a match. They are shorter than the pattern.
     tail: Vec<u8>,
 }
 
 impl StreamFinder {
-    pub(super) fn new(pattern: &'static [u8]) -> Self {
+    pub(crate) fn new(pattern: &'static [u8]) -> Self {
         Self { finder: Finder::new(pattern), tail: Vec::new() }
     }
 
     /// Returns the offset in `bytes` at which the first match ends. After a match, the earlier input is forgotten.
-    pub(super) fn find(&mut self, bytes: &[u8]) -> Option<usize> {
+    pub(crate) fn find(&mut self, bytes: &[u8]) -> Option<usize> {
         let length = self.finder.needle().len();
         let max_tail = length.saturating_sub(1);
         let tail_bytes = self.tail.len();

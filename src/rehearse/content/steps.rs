@@ -74,6 +74,7 @@ fn input_of(command: &Command) -> Option<&str> {
         | Command::RestoreEtcd { snapshot: path, .. }
         | Command::RestoreRedis { snapshot: path, .. } => Some(path),
         Command::Extract(_)
+        | Command::EndUnlessPresent(_)
         | Command::CreateDirectory(_)
         | Command::CopyDirectory { .. }
         | Command::Verify { .. }
@@ -86,6 +87,9 @@ impl Restorer<'_, '_> {
     pub(super) fn run_step(&mut self, step: &Step, work: &mut Workplace<'_>) -> Result<(), Failure> {
         let mut failed_member = None;
         for command in &step.commands {
+            if matches!(command, Command::EndUnlessPresent(path) if !work.root.join(path).exists()) {
+                break;
+            }
             let Some(member) = input_of(command).map(|path| work.member_at(path)) else {
                 self.run(command, &Place::default(), work)?;
                 continue;
@@ -108,6 +112,7 @@ impl Restorer<'_, '_> {
 
     fn run(&mut self, command: &Command, place: &Place, work: &mut Workplace<'_>) -> Result<(), Failure> {
         match command {
+            Command::EndUnlessPresent(_) => Ok(()),
             Command::CreateDirectory(path) => std::fs::create_dir(work.root.join(path)).map_err(input_output),
             Command::Extract(Extraction { source: ExtractionSource::Backups(names), target, reading }) => {
                 self.extract_backups(names, target, reading, work)

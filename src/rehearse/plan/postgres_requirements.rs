@@ -51,7 +51,9 @@ impl PostgresPlan<'_> {
         let fills_initial = outline.databases.iter().any(|(name, database)| {
             database.has_content && INITIAL_DATABASES.contains(&self.target_of(name.as_deref()))
         });
-        let is_needed = (is_stored_so && has_other_names) || (encoding == "SQL_ASCII" && fills_initial);
+        let has_other_comments = outline.is_of_server && outline.starts_with_other_text;
+        let is_needed =
+            (is_stored_so && has_other_names) || (encoding == "SQL_ASCII" && (fills_initial || has_other_comments));
         (is_needed && encoding != "UTF8").then_some(encoding)
     }
 

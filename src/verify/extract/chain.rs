@@ -226,7 +226,7 @@ impl Chain {
         let (missing, skipped) = (with_supply(Supply::Missing), with_supply(Supply::Skipped));
         let left_out = skipped.iter().min().map(|first| {
             let (files, first) = (counted(skipped.len(), "file"), escaped_short(first));
-            let message = format!("tar listed {files} without archiving them, such as {first}");
+            let message = format!("tar listed {files} that it did not archive, such as {first}");
             let fix =
                 "tar skips sockets, and files that it cannot read. If you need such a file, check its permissions.";
             Finding { fix: Some(fix.to_owned()), ..Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message) }

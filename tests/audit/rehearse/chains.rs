@@ -78,3 +78,19 @@ fn a_lost_directory_is_recovered_from_its_whole_chain() {
     ));
     assert_eq!(out, "true\n");
 }
+
+#[test]
+fn the_steps_load_an_unchanged_dump_unless_it_was_deleted() {
+    if !programs(&["sqlite3"]) {
+        return;
+    }
+    let out = Shell::new("").ok(&format!(
+        r#"{FOLLOW}
+        mkdir b site; sqlite3 :memory: 'create table t as select 42' .dump | tee site/kept.sql > site/gone.sql
+        sleep .05; tar -g state -cf b/site-$(date -u -d yesterday +%F).tar site
+        rm site/gone.sql; tar -g state -cf b/site-$(date -u +%F).tar site
+        follow b --severity loss/database=info > log
+        for file in restored-site-dump*.sqlite; do sqlite3 $file 'select * from t'; done"#
+    ));
+    assert_eq!(out, "42\n");
+}

@@ -249,11 +249,12 @@ fn postgres_dumps_that_would_fail_halfway_change_nothing() {
         r#"{POSTGRES}
         psql -q shop -c 'create extension citext'
         pg_dump shop | sed s/citext/absent/ > extension.sql; (pg_dump -c shop; pg_dump -c shop) > twice.sql
-        for dump in extension.sql twice.sql; do
+        for round in 1 2; do pg_dump -Fc shop >> appended.dump; pg_dump -Fc shop | cat >> piped.dump; done
+        for dump in extension.sql twice.sql *.dump; do
             (veritar restore-script $dump | psql -X -q -d postgres) 2> errors || true
-            grep -o -e 'extension absent' -e sql/overwritten-table errors
+            grep -o -e 'extension absent' -e sql/overwritten-table -e 'second dump' errors
         done
         psql -Atc "select count(*) from pg_database where datname = 'restored'""#
     ));
-    assert_eq!(out, "extension absent\nsql/overwritten-table\n0\n");
+    assert_eq!(out, "extension absent\nsql/overwritten-table\nsecond dump\nsecond dump\n0\n");
 }

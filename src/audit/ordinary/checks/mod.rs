@@ -266,8 +266,8 @@ impl<'a> Checks<'a> {
                         shell_quoted(self.name)
                     ),
                     None => {
-                        "With `--exclude`, tar marks even a full backup as incomplete; put `full` into its name, and \
-                        add `--severity tar/incremental=info`."
+                        "With `--exclude`, tar marks even a full backup as incomplete; put `full` into its name or give \
+                        it with `--full FILE`, and add `--severity tar/incremental=info`."
                             .to_owned()
                     }
                 };

@@ -49,6 +49,8 @@ pub struct DumpOutline {
     pub is_of_server: bool,
     /// The positions of the statements that a restore cannot always run as they are, in order.
     pub adjustments: Vec<(Range<u64>, Adjustment)>,
+    /// Whether a definition before the first `\connect` has a string that is not UTF-8.
+    pub starts_with_other_text: bool,
     /// Whether the dump uses the command `\restrict`.
     pub is_restricted: bool,
     /// The first table that the dump creates again after it has loaded rows into it.

@@ -212,6 +212,10 @@ impl OutlineBuilder {
         }
 
         self.add_words(tokens);
+        // A long string is clipped, perhaps within a character.
+        let is_invalid = |text: &[u8]| str::from_utf8(text).is_err_and(|error| error.error_len().is_some());
+        self.outline.starts_with_other_text |=
+            self.database.is_none() && tokens.iter().filter_map(Token::text).any(is_invalid);
         let has_content = self.current_database().has_content;
         if let Some(rest) = after(tokens, "create foreign table") {
             self.add_foreign_table(rest, position);
