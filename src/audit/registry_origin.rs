@@ -3,6 +3,9 @@
 use veritar_core::base_name_str;
 use veritar_history::document::ArchiveRecord;
 
+use crate::part::PartKind;
+use crate::record::AuditedArchive as _;
+
 /// Returns whether an archive holds the images of DTR, which can only be restored together with the DTR metadata
 /// and the cluster.
 pub(crate) fn belongs_to_dtr(record: &ArchiveRecord) -> bool {
@@ -31,4 +34,14 @@ pub(crate) fn replica_in_name(record: &ArchiveRecord) -> Option<&str> {
     const REPLICA_ID_CHARS: usize = 12;
     let is_id = |word: &&str| word.len() == REPLICA_ID_CHARS && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     record.file_name().split(['-', '.']).filter(is_id).find(|word| word.contains(char::is_alphabetic))
+}
+
+/// Returns whether a backup of images is the registry's storage, or a copy of it, in a directory or a bucket.
+pub(crate) fn is_storage(record: &ArchiveRecord) -> bool {
+    record.part() == Some(PartKind::Images) && record.packaging().is_directory()
+}
+
+/// Returns whether storage has no date. It is then as recent as the metadata whose images it has.
+pub(crate) fn is_undated_storage(record: &ArchiveRecord) -> bool {
+    is_storage(record) && record.stated_time().is_none()
 }

@@ -195,6 +195,7 @@ struct ContainerConfig {
 #[serde(rename_all = "PascalCase")]
 struct ContainerState {
     running: Option<bool>,
+    health: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -247,6 +248,10 @@ impl Container {
     /// Returns whether the container is running. If the engine does not report a state, it is assumed to be running.
     pub(crate) fn is_running(&self) -> bool {
         self.state.as_ref().and_then(|state| state.running).unwrap_or(true)
+    }
+
+    pub(crate) fn has_health_check(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| state.health.is_some())
     }
 
     pub(crate) fn volumes(&self) -> impl Iterator<Item = &str> {

@@ -156,7 +156,7 @@ pub use run::{
 pub use status::{Expectations, Status, write_status, write_status_metrics};
 pub use swarm::{SWARM_LOCK, Swarm, SwarmOptions, run_restart_helper};
 pub use ucp::{Ucp, UcpOptions};
-pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming};
+pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming, UcpHistory, UcpHistoryEntry};
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use encrypt::{CertificateError, EncryptError};

@@ -1577,9 +1577,13 @@ codes! {
         "the images were not compared with the metadata",
         "Missing or changed images would go unnoticed.",
         "Run the audit on the archives themselves, instead of on JSON reports about them. If you must use reports, use those from `veritar audit`. The reports from `veritar verify` lack the list of blobs that this check needs. If the registry has more than 16 million blobs, also raise the limit with `--limit references=N`.";
+    AUDIT_INTERLOCK = "audit/interlock", Info, Fail,
+        "the Swarm backup has settings of Interlock",
+        "A backup of UCP lacks the settings of Interlock, its layer 7 routing. They are a config of the Swarm.",
+        "Restore UCP together with the Swarm. The last restore step then applies the settings.";
     AUDIT_WRONG_VERSION = "audit/wrong-version", Error, Fail,
         "backup does not match the target version",
-        "The product can only restore a backup from the same major and minor version. For example, version 3.4.5 can restore a backup from 3.4.2, but not one from 3.3.9. This backup does not match the version that you gave with `--target-version`.",
+        "The product can only restore a backup from the same major and minor version, and not from a later patch release. For example, version 3.4.5 can restore a backup from 3.4.2, but not one from 3.3.9 or 3.4.6. This backup does not match the version that you gave with `--target-version`.",
         "Install the version that wrote the backup, restore the backup, and then upgrade.";
     AUDIT_VERSION_UNKNOWN = "audit/version-unknown", Warning(Routine), Inconclusive,
         "the version of a backup is unknown",

@@ -47,8 +47,8 @@ pub use census::{
     is_volatile_path, stable_path,
 };
 pub use facts::{
-    ChainLink, Facts, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging,
-    PackagingLayer, SnapshotArchive, suggests_data_loss,
+    ChainLink, Facts, INTERLOCK_CONFIG, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns,
+    Packaging, PackagingLayer, SnapshotArchive, suggests_data_loss,
 };
 pub use fields::Level;
 pub use loss::LossEvidence;

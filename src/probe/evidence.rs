@@ -65,6 +65,8 @@ impl ComparedFault {
 pub enum Evidence {
     /// A name that references may lead to.
     Definition(Definition),
+    /// The member has an unknown name, so it may be what any reference with this role leads to.
+    Unnamed(String),
     /// A name that must be defined by some member.
     Reference(Reference),
     /// A part of a container image.

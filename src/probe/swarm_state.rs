@@ -26,6 +26,10 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ),
         ("managers", "number of known managers"),
         ("manager", "node ID of each known manager"),
+        ("manager-addresses", "`ID=ADDRESS` for all known managers, separated by commas"),
+        ("data-path-port", "port for overlay network traffic, if set"),
+        ("address-pools", "ranges of addresses for overlay networks, separated by commas, if set"),
+        ("subnet-size", "length of the prefix of each network in these ranges, if set"),
     ],
     ..ProbeKind::new(|input| {
         let file = StateFile::of_path(input.path);
@@ -159,10 +163,24 @@ fn read_node_state(state: &Map<String, Value>, result: &mut ProbeResult) {
             result.add_fact(fact, address);
         }
     }
+    add_network_settings(state, result);
 
     check_addresses(state, result);
     if state.get("JoinInProgress") == Some(&Value::Bool(true)) {
         result.add_fault(&code::SWARM_JOIN_IN_PROGRESS, None, "JoinInProgress is true");
+    }
+}
+
+fn add_network_settings(state: &Map<String, Value>, result: &mut ProbeResult) {
+    let number = |field: &str| state.get(field)?.as_u64().filter(|number| *number > 0);
+    if let Some(port) = number("DataPathPort") {
+        result.add_fact("data-path-port", port.to_string());
+    }
+    let pools = state.get("DefaultAddressPool").and_then(Value::as_array).into_iter().flatten();
+    let pools: Vec<&str> = pools.filter_map(Value::as_str).collect();
+    if let Some(size) = number("SubnetSize").filter(|_| !pools.is_empty()) {
+        result.add_fact("address-pools", pools.join(","));
+        result.add_fact("subnet-size", size.to_string());
     }
 }
 
@@ -215,7 +233,7 @@ fn report_missing(field: &str, result: &mut ProbeResult) {
 /// Reads `state.json`.
 fn read_managers(managers: &[Value], result: &mut ProbeResult) {
     result.add_fact("managers", managers.len().to_string());
-    let empty = Map::new();
+    let (empty, mut addresses) = (Map::new(), Vec::new());
     for (index, manager) in managers.iter().enumerate() {
         let manager = match manager {
             Value::Object(manager) => manager,
@@ -229,8 +247,14 @@ fn read_managers(managers: &[Value], result: &mut ProbeResult) {
             continue;
         }
         match (text(manager, "node_id"), text(manager, "addr")) {
-            (Some(node), Some(_)) => result.add_fact("manager", node),
+            (Some(node), Some(address)) => {
+                result.add_fact("manager", node);
+                addresses.push(format!("{node}={address}"));
+            }
             _ => report_missing("node_id or addr of a manager", result),
         }
+    }
+    if !addresses.is_empty() {
+        result.add_fact("manager-addresses", addresses.join(","));
     }
 }

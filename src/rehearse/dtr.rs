@@ -82,7 +82,10 @@ impl Storage<'_> {
 
     /// Adds a manifest to its repository, with links to the blobs that it needs.
     fn add_manifest(&self, row: &Value) -> RowResult {
-        let (repository, sha256) = self.split_manifest_key(row["pk"].as_str()?)?;
+        // The primary key need not begin with the name of the repository.
+        let (prefix, digest) = row["pk"].as_str()?.rsplit_once('@')?;
+        let key = format!("{}@{digest}", row["repository"].as_str().unwrap_or(prefix));
+        let (repository, sha256) = self.split_manifest_key(&key)?;
         // `payload` is the manifest itself, in base64. It is either a string, or an object with the string in `data`.
         let payload = row["payload"].as_str().or_else(|| row["payload"]["data"].as_str());
         let document = payload.and_then(|payload| BASE64_STANDARD.decode(payload).ok());

@@ -331,3 +331,60 @@ fn lists_do_not_depend_on_chunks_and_threads() {
         }
     }
 }
+
+#[test]
+fn only_a_push_between_the_backups_excuses_a_missing_image() {
+    let [_, web] = images::all();
+    let mut abandoned = by_id(VOLUME);
+    remove(&mut abandoned, &web.config);
+    for (pushed, name, expected) in [
+        ("2026-11-20T00:30:00Z", EARLIER_IMAGES, "warning audit/images-older"),
+        ("2026-11-20T00:30:00Z", IMAGES, "error audit/images-incomplete"),
+        ("2026-10-20T00:30:00Z", EARLIER_IMAGES, "error audit/images-incomplete"),
+        ("unknown", EARLIER_IMAGES, "error audit/images-incomplete"),
+    ] {
+        let mut metadata = dtr::full();
+        edit(&mut metadata, "tags", |tag| tag["updatedAt"] = json!(pushed));
+        let mut stored = record(name, &abandoned);
+        stored["newest_member"] = json!("2026-01-01T00:00:00Z");
+        let found = audited(&[record(METADATA, &metadata), stored]);
+        assert!(matches!(&found[..], [only] if only.starts_with(expected)), "{pushed} {name}: {found:?}");
+    }
+}
+
+#[test]
+fn a_tag_finds_a_manifest_whose_key_begins_with_another_name() {
+    let [_, web] = images::all();
+    let mut metadata = dtr::full();
+    edit(&mut metadata, "manifests", |row| {
+        if row["repository"] == "library/web" {
+            let digest = row["pk"].as_str().unwrap().split_once('@').unwrap().1.to_owned();
+            (row["pk"], row["digest"]) = (json!(format!("old/name@{digest}")), json!(digest));
+        }
+    });
+    let mut storage = by_id(VOLUME);
+    assert_eq!(compared(&metadata, IMAGES, &storage), [""; 0]);
+    remove(&mut storage, &web.config);
+    assert!(compared(&metadata, IMAGES, &storage).concat().starts_with("error audit/images-incomplete"));
+}
+
+#[test]
+fn storage_in_another_directory_is_ready_while_it_has_every_image() {
+    let [_, web] = images::all();
+    let shell = support::shell::Shell::new("mkdir paris share");
+    shell.write(&format!("paris/{METADATA}"), &pack(&dtr::full()));
+    shell.write("storage.tar", &pack(&by_id("")));
+    let audit = "veritar audit paris share --parts dtr,images --at 2026-11-21 --max-age 30h";
+    let report = shell.ok(&format!("tar -C share -xf storage.tar; {audit}"));
+    assert!(report.contains("READY 1 cluster") && report.contains("cp -a"), "{report}");
+
+    let (code, report, _) = shell.run(&format!("rm -r share/docker/registry/v2/blobs/id/*/{}; {audit}", web.config.id));
+    assert!(code == 1 && report.contains("audit/images-incomplete"), "{report}");
+}
+
+#[test]
+fn early_repositories_without_the_name_of_their_namespace_are_not_missing() {
+    let mut metadata = dtr::full();
+    edit(&mut metadata, "repositories", |row| drop(row.as_object_mut().unwrap().remove("namespaceName").unwrap()));
+    assert!(!record(METADATA, &metadata)["findings"].to_string().contains("reference/missing"));
+}

@@ -20,6 +20,7 @@ use veritar_core::{KnownSecrets, Secret};
 use fake_ucp::{FakeServer, Hook, ID, Identity, NODE, Reply, TOKEN, Ucp};
 
 pub mod fake_ucp;
+mod history;
 mod own_copy;
 
 const CA: &str = "UCP Cluster Root CA";

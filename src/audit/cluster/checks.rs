@@ -67,6 +67,7 @@ pub(crate) fn check_cluster(
     checks.check_same_cluster();
     checks.check_order();
     checks.check_replica();
+    checks.report_interlock();
     checks.findings.extend(images::check(&parts, records, options));
 
     // The user's overrides apply only to the audit's own findings. Those that were copied from an archive keep the
@@ -199,7 +200,7 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
 
 /// Returns whether two archives come from different clusters.
 ///
-/// Different identifiers do not prove that, because a restored Swarm gets a new identifier. Archives with the same
+/// Different identifiers do not prove that, because UCP can have one of its own. Archives with the same
 /// certificate authority therefore count as one cluster.
 fn is_other_cluster(first: &ArchiveRecord, other: &ArchiveRecord) -> bool {
     let has_other_id = first.cluster().zip(other.cluster()).is_some_and(|(first, other)| first != other);
@@ -342,6 +343,9 @@ impl<'a> SetChecks<'a> {
     /// Checks that the archive of a part has a plausible time, and meets `--max-age` or its schedule.
     fn check_age(&mut self, part: &Part, schedule: Option<&Schedule>) {
         let Some(record) = self.record(part) else { return };
+        if registry_origin::is_undated_storage(record) && self.parts.iter().any(|part| part.kind == PartKind::Dtr) {
+            return;
+        }
         let Some(taken) = record.taken() else {
             let message = format!("{}: the time at which {} was made is unknown", part.kind.title(), name(record));
             return self.add(&code::AUDIT_TIME_UNKNOWN, message);
@@ -394,7 +398,7 @@ impl<'a> SetChecks<'a> {
         };
 
         match (version, wanted) {
-            (Some(version), Some(wanted)) if major_minor(version) != major_minor(wanted) => {
+            (Some(version), Some(wanted)) if !can_restore(wanted, version) => {
                 let message = format!(
                     "{title}: {} was written by {}, not {wanted}",
                     name(record),
@@ -466,6 +470,16 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    fn report_interlock(&mut self) {
+        let newest_config = |part| self.record(part)?.facts.as_ref()?.interlock_configs.as_ref()?.last();
+        if let Some(name) = self.parts.iter().find_map(newest_config) {
+            self.add(
+                &code::AUDIT_INTERLOCK,
+                format!("{}: {}", code::AUDIT_INTERLOCK.title, escaped_short(name.as_bytes())),
+            );
+        }
+    }
+
     /// Checks that the DTR metadata and the images come from the same replica, which is one of the servers of DTR.
     fn check_replica(&mut self) {
         let replica = |kind| {
@@ -510,6 +524,11 @@ fn name(record: &ArchiveRecord) -> String {
     escaped_short(record.file_name().as_bytes())
 }
 
-fn major_minor(version: &str) -> Vec<&str> {
-    version.split('.').take(2).collect()
+/// Whether the version `target` is the release that has `written` a backup, or a later patch release of it.
+fn can_restore(target: &str, written: &str) -> bool {
+    let patch = |version: &str| {
+        version.split('.').nth(2)?.split(|letter: char| !letter.is_ascii_digit()).next()?.parse::<u32>().ok()
+    };
+    let is_same_series = target.split('.').take(2).eq(written.split('.').take(2));
+    is_same_series && patch(target).zip(patch(written)).is_none_or(|(target, written)| target >= written)
 }

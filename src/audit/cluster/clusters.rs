@@ -32,7 +32,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    fn records<'r>(&self, records: &'r [ArchiveRecord]) -> impl Iterator<Item = &'r ArchiveRecord> {
+    pub(super) fn records<'r>(&self, records: &'r [ArchiveRecord]) -> impl Iterator<Item = &'r ArchiveRecord> {
         self.archives.iter().filter_map(|index| records.get(*index))
     }
 
@@ -103,6 +103,7 @@ pub(crate) fn clusters(
     let registries: Vec<Cluster> =
         clusters.iter_mut().flat_map(|cluster| registries::split(&mut cluster.archives, records, options)).collect();
     clusters.extend(registries);
+    registries::join_images(&mut clusters, records);
     (clusters, unassigned)
 }
 

@@ -10,7 +10,7 @@
 //! The registry keeps running between the two backups: images are pushed, and garbage collection deletes others. A blob
 //! that is missing for such a reason is reported with a separate code.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
 use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
@@ -18,9 +18,13 @@ use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage}
 use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
 use crate::record::AuditedArchive as _;
+use crate::registry_origin::is_undated_storage;
 
 /// The maximum number of images that a message names.
 const MAX_NAMED: usize = 3;
+
+/// The clocks of the replicas of a registry are assumed to differ by less than this.
+const MAX_CLOCK_DIFFERENCE: SignedDuration = SignedDuration::from_mins(10);
 
 /// Compares the image backup among `parts` with the metadata backup, if both passed their verification.
 pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Finding> {
@@ -34,11 +38,21 @@ pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOp
     }
 }
 
+/// Returns whether `images` has most of the blobs that the tags in `metadata` need.
+pub(super) fn are_of_same_registry(metadata: &ArchiveRecord, images: &ArchiveRecord) -> bool {
+    let (Some(listed), Some(stored)) = (&metadata.blobs, &images.blobs) else { return false };
+    let blobs = listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image)));
+    let needed = Comparison::new(&Storage::new(&stored.stored), blobs);
+    needed.count > 0 && !needed.is_mostly_missing()
+}
+
 fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOptions) -> Vec<Finding> {
     let (metadata_name, images_name) = (name(metadata), name(images));
     let (Some(listed), Some(stored)) = (&metadata.blobs, &images.blobs) else {
         let message = format!("the images in {images_name} were not compared with the metadata in {metadata_name}");
-        return vec![Finding::new(&code::AUDIT_IMAGES_UNCHECKED, Location::whole(), message)];
+        // Nothing else shows that such storage is current.
+        let severity = if is_undated_storage(images) { Severity::Error } else { Severity::Warning };
+        return vec![Finding::new(&code::AUDIT_IMAGES_UNCHECKED, Location::whole(), message).with_severity(severity)];
     };
     let storage = Storage::new(&stored.stored);
 
@@ -196,12 +210,15 @@ impl Storage {
 struct BackupOrder {
     /// Whether the metadata was backed up after the images, so that it can list images that their backup lacks.
     is_metadata_newer: bool,
-    /// Images pushed after this time may be missing from the image backup.
+    /// Images pushed after this time may be missing from the image backup. Without it, none may.
     complete_until: Option<Timestamp>,
 }
 
 impl BackupOrder {
     fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs, options: &AuditOptions) -> Self {
+        if is_undated_storage(images) {
+            return Self { is_metadata_newer: false, complete_until: None };
+        }
         let last_push = listed.images.iter().filter_map(pushed).max();
         let is_metadata_taken_later = match (metadata.stated_time(), images.stated_time()) {
             (Some(metadata), Some(images)) if metadata.end < images.start => false,
@@ -209,28 +226,26 @@ impl BackupOrder {
             // Without a date, or on the same day, the times of the files decide.
             _ => metadata.modified > images.modified,
         };
-        // The dates may be wrong. A push after the newest file in the image backup proves that the metadata is newer.
-        let has_later_push = last_push.zip(images.newest_member).is_some_and(|(push, newest)| push > newest);
+        // The newest member is no measure of the backup's time, because it stays the same in storage that the registry
+        // has abandoned.
+        let taken = match images.stated_time() {
+            Some(time) => Some(time.start),
+            None => images.modified.into_iter().chain(metadata.taken()).min(),
+        };
+        // The dates may be wrong. A push after both the image backup and its newest file proves the order.
+        let has_later_push = last_push.zip(taken.max(images.newest_member)).is_some_and(|(push, end)| push > end);
         let is_metadata_newer = is_metadata_taken_later || has_later_push;
 
-        // Archiving the images may take hours. If it runs from 01:00 to 04:00, it can miss an image pushed at 02:00,
-        // but include a file written at 03:00. So the backup is only known to be complete up to some margin before its
-        // newest member. The real duration is unknown, and the margin is the time allowed for a whole backup set.
-        //
-        // This margin applies only if the metadata is newer. Older metadata lists only images that were pushed before
-        // the archiving began, and none of those may be missing.
-        let margin = if is_metadata_newer { options.max_distance } else { jiff::SignedDuration::ZERO };
-        let complete_until = images.newest_member.and_then(|newest| newest.checked_sub(margin).ok());
+        // A receipt says when the archiving began. Any other time may be that of its end, which can be hours later.
+        let margin = if images.receipt.is_some() { MAX_CLOCK_DIFFERENCE } else { options.max_distance };
+        // Older metadata lists only images that were pushed before the archiving began.
+        let complete_until = taken.filter(|_| is_metadata_newer).and_then(|taken| taken.checked_sub(margin).ok());
         Self { is_metadata_newer, complete_until }
     }
 
-    /// Returns whether an image may have been pushed after the backup of the images began. If the times are unknown,
-    /// the order of the two backups decides.
+    /// Returns whether the times show that an image may have been pushed after the backup of the images began.
     fn was_pushed_after_backup(&self, image: Option<&TaggedImage>) -> bool {
-        match (image.and_then(pushed), self.complete_until) {
-            (Some(pushed), Some(complete_until)) => pushed > complete_until,
-            _ => self.is_metadata_newer,
-        }
+        image.and_then(pushed).zip(self.complete_until).is_some_and(|(pushed, complete_until)| pushed > complete_until)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Separates the backups of different registries.
+//! Separates the backups of different registries, and joins images with their metadata.
 //!
 //! A registry backup does not state its cluster. If one directory holds the backups of several registries, they are
 //! therefore all assigned to the same cluster at first.
@@ -12,10 +12,11 @@ use veritar_history::BackupFile;
 use veritar_history::document::ArchiveRecord;
 
 use super::clusters::Cluster;
+use super::images::are_of_same_registry;
 use crate::options::AuditOptions;
 use crate::part::PartKind;
 use crate::record::AuditedArchive as _;
-use crate::registry_origin::{belongs_to_dtr, belongs_to_msr_3, replica_in_name};
+use crate::registry_origin::{belongs_to_dtr, belongs_to_msr_3, is_storage, replica_in_name};
 
 /// Moves the backups of additional registries out of `archives`, and returns each such registry as a cluster of its
 /// own.
@@ -58,4 +59,30 @@ pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord], option
     let is_moved = |index: &usize| others.iter().any(|(_, moved)| moved.contains(index));
     archives.retain(|index| !is_moved(index));
     others.into_iter().map(|(series, archives)| Cluster { id: Some(series), archives, is_registry: true }).collect()
+}
+
+/// Moves the backups that consist only of images to the cluster whose metadata names these images.
+pub(crate) fn join_images(clusters: &mut Vec<Cluster>, records: &[ArchiveRecord]) {
+    let newest = |cluster: &Cluster, kind| {
+        let comparable = cluster.records(records).filter(|record| record.part() == Some(kind) && !record.is_deleted);
+        comparable.filter(|record| record.blobs.is_some()).max_by_key(|record| record.taken())
+    };
+    for position in (0..clusters.len()).rev() {
+        let has_only_images = clusters[position].records(records).all(|record| record.part() == Some(PartKind::Images));
+        let Some(images) = newest(&clusters[position], PartKind::Images).filter(|_| has_only_images) else { continue };
+        // A registry that has moved to a bucket still has the archives of its old volume.
+        let is_wanted_by = |cluster: &Cluster| {
+            let mut own = cluster.records(records).filter(|record| record.part() == Some(PartKind::Images));
+            own.all(|own| is_storage(images) && !is_storage(own))
+        };
+        let is_owner = |other: &usize| {
+            let metadata = newest(&clusters[*other], PartKind::Dtr).filter(|_| is_wanted_by(&clusters[*other]));
+            metadata.is_some_and(|metadata| are_of_same_registry(metadata, images))
+        };
+        if let [owner] = (0..clusters.len()).filter(is_owner).collect::<Vec<_>>()[..] {
+            let archives = std::mem::take(&mut clusters[position].archives);
+            clusters[owner].archives.extend(archives);
+            clusters.remove(position);
+        }
+    }
 }

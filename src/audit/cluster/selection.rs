@@ -18,6 +18,7 @@ use super::images;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
 use crate::record::AuditedArchive as _;
+use crate::registry_origin::is_undated_storage;
 
 /// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
 const MAX_EARLIER_SETS: usize = 1000;
@@ -41,6 +42,8 @@ struct Candidate {
     sequence: Option<u64>,
     /// Whether `taken` is a stated time. Otherwise it is the file time, which copying may have made later.
     is_stated: bool,
+    /// Whether it belongs to any set with metadata, because it is storage without a date.
+    is_timeless: bool,
     /// The modification time of the archive's newest member.
     newest_member: Option<Timestamp>,
 }
@@ -83,7 +86,16 @@ impl<'a> Candidates<'a> {
             let is_stated = record.stated_time().is_some();
             let sequence = record.receipt.as_ref().map(|receipt| receipt.sequence);
             let newest_member = record.newest_member;
-            Some(Candidate { index: *index, kind: record.part()?, status, taken, sequence, is_stated, newest_member })
+            Some(Candidate {
+                index: *index,
+                kind: record.part()?,
+                status,
+                taken,
+                sequence,
+                is_stated,
+                is_timeless: is_undated_storage(record),
+                newest_member,
+            })
         };
         Self { records, archives: archives.iter().filter_map(candidate).collect(), options }
     }
@@ -130,16 +142,19 @@ impl<'a> Candidates<'a> {
 
     /// Returns the backup set as it was at `time`, ignoring all later archives.
     fn set_until(&self, time: Timestamp, kinds: &[PartKind]) -> Vec<Part> {
-        let archives = || {
-            self.archives.iter().filter(move |archive| archive.taken <= time && kinds.contains(&archive.kind)).copied()
-        };
+        let is_timeless = |archive: &Candidate| archive.is_timeless && kinds.contains(&PartKind::Dtr);
+        let of_kinds = || self.archives.iter().copied().filter(|archive| kinds.contains(&archive.kind));
+        let archives = || of_kinds().filter(|archive| archive.taken <= time && !is_timeless(archive));
         // The archives of a set are at most `max_distance` older than the newest one. Stated times are preferred for
         // finding that archive, because copying makes file times too late.
         let stated = archives().filter(|archive| archive.is_stated).map(|archive| archive.taken).max();
         let newest = stated.or_else(|| archives().map(|archive| archive.taken).max()).unwrap_or(time);
         let oldest = newest.saturating_sub(self.options.max_distance).unwrap_or(Timestamp::MIN);
         // An undated archive that was copied later must not count as newer than the dated ones.
-        let capped = || archives().map(move |archive| Candidate { taken: archive.taken.min(newest), ..archive });
+        let capped = || {
+            let timeless = of_kinds().filter(is_timeless).map(|storage| Candidate { taken: newest, ..storage });
+            archives().map(|archive| Candidate { taken: archive.taken.min(newest), ..archive }).chain(timeless)
+        };
 
         // The choice of the Swarm backup depends on the time of the UCP backup. UCP comes after Swarm in `kinds`, so
         // the loop runs in reverse.
@@ -184,7 +199,8 @@ fn choose(kind: PartKind, recent: &[Candidate], ucp_time: Timestamp) -> Option<C
         let distance_to_ucp = |archive: &Candidate| archive.taken.duration_since(ucp_time).abs();
         passed.min_by_key(|archive| (distance_to_ucp(archive), Reverse(archive.sequence)))
     } else {
-        passed.max_by_key(Candidate::recency)
+        // If the user gives the storage, an archive may be that of a volume which the registry no longer uses.
+        passed.max_by_key(|archive| (archive.is_timeless, archive.recency()))
     };
     if best_passed.is_some() {
         return best_passed;

@@ -6,10 +6,16 @@ use veritar_steps::{is_remote, is_web, without_leading_dash};
 
 use super::{ClusterRestore, PlannedRestoreStep};
 use crate::record::AuditedArchive as _;
+use crate::registry_origin::is_storage;
+
+/// The storage of a registry stays in its bucket.
+fn is_downloaded(archive: &ArchiveRecord) -> bool {
+    is_remote(archive) && !is_storage(archive)
+}
 
 /// Returns the path at which the restore commands read the archive. For a remote archive, this is its downloaded copy.
 pub(super) fn local_path(archive: &ArchiveRecord) -> String {
-    if !is_remote(archive) {
+    if !is_downloaded(archive) {
         return without_leading_dash(&archive.source);
     }
     // Each part of the cluster gets its own directory, because the Swarm and UCP backups may both be `backup.tar`.
@@ -35,7 +41,7 @@ fn with_later_parts(first: &str, archive: &ArchiveRecord) -> Vec<String> {
 
 /// Returns the step that downloads the remote archives of a set, or `None` if all are local.
 pub(super) fn step(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
-    let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_remote(archive)).collect();
+    let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_downloaded(archive)).collect();
     if remote.is_empty() {
         return None;
     }

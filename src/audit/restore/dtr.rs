@@ -8,9 +8,17 @@ use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
-use super::storage::Storage;
+use super::storage::{Storage, is_in_bucket};
 use super::target::{DtrPorts, Image, assumed};
 use super::{ClusterRestore, PlannedRestoreStep, release, stop_if};
+use crate::registry_origin::is_storage;
+
+/// The steps ask for each of these environment variables that is not set, with these arguments of `read`.
+const QUESTIONS: [(&str, &str); 3] = [
+    ("UCP_USERNAME", "-rp 'Name of a UCP administrator: '"),
+    ("UCP_PASSWORD", "-rsp 'Password: '"),
+    ("DTR_EXTERNAL_URL", "-rp 'URL of DTR for its users: '"),
+];
 
 pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
     let stated = Storage::of(set);
@@ -78,7 +86,8 @@ fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -
             "the backup is not from this replica; destroy it yourself, or use another node",
         ),
     ];
-    if set.images.is_none() {
+    // Storage that was verified in place may be this very volume.
+    if set.images.is_none_or(is_storage) {
         let images = RestorePath::in_data_root(&format!("/volumes/{}/_data/docker", default_volume(set)));
         commands.extend(images.setup_commands());
         commands.push(stop_if(
@@ -92,8 +101,9 @@ fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -
             "these images are in the way; move them, or keep them and restore with `--parts dtr`",
         ));
     }
+    commands.push("if test -t 0; then input=-it; else input=-i; fi".to_owned());
     commands.push(format!(
-        "docker container run --rm -it {} destroy --replica-id {replica} \\\n    --ucp-insecure-tls --ucp-url {}",
+        "docker container run --rm $input --env UCP_USERNAME --env UCP_PASSWORD {} destroy --replica-id {replica} \\\n    --ucp-insecure-tls --ucp-url {}",
         image.name,
         ucp_url(set)
     ));
@@ -139,9 +149,15 @@ fn storage_options(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Stora
 }
 
 impl ClusterRestore<'_> {
+    /// Returns the environment variables that answer the questions of the steps.
+    pub fn asked_variables(self) -> Vec<&'static str> {
+        QUESTIONS.iter().filter(|_| self.installs_dtr()).map(|(name, _)| *name).collect()
+    }
+
     /// Whether some steps must run on DTR's own node, because they prepare its storage.
     pub fn needs_dtr_node(self) -> bool {
-        self.images.is_some() || matches!(Storage::of(self), Some(Storage::Nfs(_) | Storage::External(_)))
+        self.images.is_some_and(|images| !is_in_bucket(images))
+            || matches!(Storage::of(self), Some(Storage::Nfs(_) | Storage::External(_)))
     }
 }
 
@@ -177,14 +193,9 @@ fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) 
     // `PlannedRestoreStep::script` wraps them in one block, which bash reads completely before it runs anything.
     let mut commands: Vec<String> = preparation.into_iter().collect();
     commands.extend(
-        [
-            "read -rp 'Name of a UCP administrator: ' UCP_USERNAME",
-            "read -rsp 'Password: ' UCP_PASSWORD; echo",
-            "read -rp 'URL of DTR for its users: ' DTR_EXTERNAL_URL",
-            "export UCP_USERNAME UCP_PASSWORD DTR_EXTERNAL_URL",
-        ]
-        .map(str::to_owned),
+        QUESTIONS.map(|(name, question)| format!(r#"test -n "${name}" || {{ read {question} {name}; echo; }}"#)),
     );
+    commands.push(format!("export {}", QUESTIONS.map(|(name, _)| name).join(" ")));
     commands.push(archive::pipe(dtr, &run));
     PlannedRestoreStep {
         action: format!(

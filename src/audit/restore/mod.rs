@@ -13,6 +13,7 @@
 mod archive;
 mod download;
 mod dtr;
+mod interlock;
 mod msr;
 mod registry;
 mod storage;
@@ -85,10 +86,11 @@ impl From<Step> for PlannedRestoreStep {
 }
 
 /// The placeholders for values that no archive states, each with its meaning.
-const PLACEHOLDERS: [(&str, &str); 11] = [
+const PLACEHOLDERS: [(&str, &str); 12] = [
     ("DTR_VERSION", "the version of DTR that wrote the backup"),
     ("IMAGE_VOLUME", "the directory at which the volume for the images is mounted"),
     ("KUBE_CONTEXT", "the kubeconfig context of the cluster to restore MSR in"),
+    ("MANAGER_ADDRESS", "the IP address of the manager that was backed up"),
     ("MSR_INSTALLATION", "the name of the installation of MSR to overwrite, which is usually msr"),
     ("MSR_NAMESPACE", "the Kubernetes namespace of that installation"),
     ("NFS_PATH", "the exported directory, without the first slash"),
@@ -121,6 +123,7 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_
                 format!("to add it, run `ip addr add {}/32 dev INTERFACE`", set.manager_address().unwrap_or("ADDRESS"));
             let manager = if set.keeps_swarm() { "a manager of the existing Swarm, or else " } else { "" };
             step.needs.insert(0, format!("{manager}a machine with the address of the old manager, {address}; {hint}"));
+            step.needs.extend(set.data_path_address().map(|address| format!("its address for data too, {address}")));
         }
         steps.push(join_nodes(set));
     }
@@ -132,6 +135,7 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_
     });
     steps.extend(set.not_archived());
     steps.extend(set.swarm.map(swarm::clean_up));
+    steps.extend(interlock::apply(set));
 }
 
 /// Returns the step that lets the other nodes join. It comes after the restore of UCP, which must be installed first.
@@ -301,6 +305,11 @@ impl<'a> ClusterRestore<'a> {
         for line in others.flat_map(|archive| &archive.coverage).filter(|line| line.status == "absent-by-design") {
             let covering_part = line.covered_by.as_deref().and_then(PartKind::of_file_name);
             let source = match (covering_part, &line.note) {
+                _ if line.data == interlock::COVERAGE => match self.interlock_configs() {
+                    Some([]) => "the Swarm backup has none; if you used them, set them again by hand".to_owned(),
+                    Some(_) => continue,
+                    None => format!("set them again by hand, from ~/{} if the Swarm had any", interlock::FILE),
+                },
                 (Some(kind), _) if self.has(kind) => continue,
                 (Some(kind), _) => format!("in a backup of {}, which is not in this set", kind.title()),
                 (None, Some(note)) => note.clone(),

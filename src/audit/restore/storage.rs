@@ -2,10 +2,11 @@
 
 use veritar_core::{human_bytes, human_duration, shell_quoted};
 use veritar_history::document::ArchiveRecord;
+use veritar_steps::{is_remote, without_leading_dash};
 
 use super::archive::{self, RestorePath};
 use super::{ClusterRestore, PlannedRestoreStep};
-use crate::registry_origin::archived_volume;
+use crate::registry_origin::{archived_volume, is_storage};
 
 /// A share is mounted here while the images are unpacked. `/mnt` could hide the archives.
 const SHARE_MOUNT: &str = "/run/veritar-share";
@@ -63,6 +64,9 @@ impl<'a> Storage<'a> {
     }
 
     pub(super) fn unpack(&self, images: &ArchiveRecord) -> PlannedRestoreStep {
+        if is_in_bucket(images) {
+            return provide_bucket(images);
+        }
         let into =
             |directory: RestorePath| unpack_images(images, storage_member(images), &directory.with_suffix("/docker"));
         match self {
@@ -124,6 +128,9 @@ pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Resto
     const LARGE_BYTES: u64 = 10_000_000_000;
     const BYTES_PER_SECOND: u64 = 200_000_000;
 
+    if is_storage(images) {
+        return if is_remote(images) { provide_bucket(images) } else { copy_images(images, target) };
+    }
     let bytes = images.inventory.map_or(0, |inventory| inventory.content_bytes);
     let mut needs = Vec::new();
     if bytes >= LARGE_BYTES {
@@ -146,4 +153,36 @@ pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Resto
         commands: archive::unpack_member(images, member, target),
         ..PlannedRestoreStep::default()
     }
+}
+
+pub(super) fn is_in_bucket(images: &ArchiveRecord) -> bool {
+    is_storage(images) && is_remote(images)
+}
+
+fn provide_bucket(images: &ArchiveRecord) -> PlannedRestoreStep {
+    let copy = "if this is a copy, and the registry's own storage is lost, copy it there with the provider's tools";
+    PlannedRestoreStep {
+        action: format!("Make the images in {} available to the registry", images.source),
+        needs: vec![copy.to_owned()],
+        ..PlannedRestoreStep::default()
+    }
+}
+
+/// Returns the step that copies verified storage to the registry's directory `docker`, unless that is where it is.
+fn copy_images(images: &ArchiveRecord, docker: &RestorePath) -> PlannedRestoreStep {
+    let (source, target) = (shell_quoted(&without_leading_dash(&images.source)), docker.with_suffix("/registry/v2"));
+    let staging = target.with_suffix(".new");
+    let mut commands = target.setup_commands();
+    commands.extend([
+        // The verified directory is `docker`, `registry` or `v2`.
+        format!(r#"for from in {source}{{/registry/v2,/v2,}}; do test ! -d "$from/blobs" || break; done"#),
+        format!(r#"if test "$from" -ef {target}; then exit 0; fi"#),
+        format!("if test -e {target}; then echo {target} exists already >&2; exit 1; fi"),
+        format!("rm -rf {staging}"),
+        format!("mkdir -p {staging}"),
+        format!(r#"cp -a "$from/." {staging}"#),
+        format!("mv -T {staging} {target}"),
+    ]);
+    let action = "Copy the images, on the node that will run the registry".to_owned();
+    PlannedRestoreStep { action, commands, ..PlannedRestoreStep::default() }
 }

@@ -3,6 +3,8 @@
 //! The backup is a copy of the directory `swarm` in Docker's *data root*, which is usually `/var/lib/docker`. Values
 //! such as the manager's address were *captured* from the archive during its verification.
 
+use std::net::{IpAddr, SocketAddr};
+
 use veritar_backup::SWARM_LOCK;
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
@@ -29,10 +31,36 @@ pub(super) fn keep_private(command: &str, file: &str) -> String {
     format!("{command} | install --backup=numbered -m 600 /dev/stdin ~/{file}\necho 'written to' ~/{file}")
 }
 
-/// Returns the address of the manager, without the port.
+/// The captured settings that the restore deletes with `docker-state.json`, each with the option that sets it again.
+const NETWORK_SETTINGS: [(&str, &str); 4] = [
+    ("data_path_address", "--data-path-addr"),
+    ("data_path_port", "--data-path-port"),
+    ("address_pools", "--default-addr-pool"),
+    ("subnet_size", "--default-addr-pool-mask-length"),
+];
+
+/// Returns the address at which the other nodes reached the manager. Without a port, Docker takes the one that it
+/// listens on.
+fn advertised_address(archive: &ArchiveRecord) -> Option<&str> {
+    let among_managers = archive
+        .captured("node")
+        .zip(archive.captured("manager_addresses"))
+        .and_then(|(node, all)| all.split(',').find_map(|manager| manager.strip_prefix(node)?.strip_prefix('=')));
+    let candidates = [archive.captured("address"), among_managers, archive.recorded("advertise-address")];
+    let is_specific = |address: &&str| host_of(address).parse::<IpAddr>().is_ok_and(|ip| !ip.is_unspecified());
+    candidates.into_iter().flatten().find(is_specific)
+}
+
+fn host_of(address: &str) -> &str {
+    match address.rsplit_once(':') {
+        Some((host, _)) if address.parse::<SocketAddr>().is_ok() => host.trim_matches(['[', ']']),
+        _ => address,
+    }
+}
+
+/// Returns the IP address of the manager.
 pub(super) fn address(archive: &ArchiveRecord) -> Option<&str> {
-    let (host, _port) = archive.captured("address")?.rsplit_once(':')?;
-    Some(host)
+    advertised_address(archive).map(host_of)
 }
 
 pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 3] {
@@ -97,12 +125,13 @@ fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
 
 /// Returns the step that makes a new cluster from the unpacked directory.
 fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
-    let mut init = "docker swarm init --force-new-cluster".to_owned();
-    if let Some(address) = archive.captured("address").filter(|address| !address.is_empty()) {
-        init += &format!(" --advertise-addr {}", shell_quoted(address));
-    }
+    let address = shell_quoted(advertised_address(archive).unwrap_or("MANAGER_ADDRESS"));
+    let mut init = format!("docker swarm init --force-new-cluster --advertise-addr {address}");
     if let Some(address) = archive.captured("listen").filter(|address| *address != DEFAULT_LISTEN_ADDRESS) {
         init += &format!(" --listen-addr {}", shell_quoted(address));
+    }
+    for (capture, option) in NETWORK_SETTINGS {
+        init.extend(archive.captured(capture).map(|value| format!(" {option} {}", shell_quoted(value))));
     }
     // The output is discarded because it contains a join token.
     init += " > /dev/null";
@@ -126,6 +155,15 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
             commands.push(format!("{is_restored} || {{ echo 'this is a new, empty Swarm' >&2; exit 1; }}"));
         }
         None => commands.push(init),
+    }
+    if advertised_address(archive).is_none() {
+        // The Raft log keeps the old address, whichever one the user has given.
+        commands.push("old=$(docker node inspect self --format '{{.ManagerStatus.Addr}}')".to_owned());
+        commands.push(
+            "grep -qwF \"$(docker info --format '{{.Swarm.NodeAddr}}')\" <<< \"$old\" ||\n  \
+             { echo \"no node could join, because the manager's address was $old; restore with that\" >&2; exit 1; }"
+                .to_owned(),
+        );
     }
     // `veritar backup` held this lock while it wrote the archive.
     commands

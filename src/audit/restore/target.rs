@@ -78,7 +78,16 @@ pub(super) fn assumed(need: &str) -> String {
 impl<'a> ClusterRestore<'a> {
     /// Returns the address that the first manager must have, because the restored Swarm keeps its old address.
     pub fn manager_address(self) -> Option<&'a str> {
-        self.swarm.and_then(swarm::address).or_else(|| self.ucp?.captured("address"))
+        // The backup of UCP may be from another manager.
+        match self.swarm {
+            Some(archive) => swarm::address(archive),
+            None => self.ucp?.captured("address"),
+        }
+    }
+
+    /// Returns the first manager's address for the traffic of overlay networks, if it had a separate one.
+    pub fn data_path_address(self) -> Option<&'a str> {
+        self.swarm?.captured("data_path_address").filter(|address| Some(*address) != self.manager_address())
     }
 
     /// Returns the port that UCP takes on a manager. A URL is only the second choice, because it may be that of a load

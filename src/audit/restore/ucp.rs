@@ -11,7 +11,7 @@ use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
 use super::target::{Image, https_url};
-use super::{ClusterRestore, PlannedRestoreStep, archive, stop_if, swarm};
+use super::{ClusterRestore, PlannedRestoreStep, archive, interlock, stop_if, swarm};
 
 /// The options for running the UCP image. SELinux blocks access to the Docker socket unless labelling is disabled, and
 /// other systems ignore that option.
@@ -48,8 +48,8 @@ pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Planned
     commands.push(archive::pipe(ucp, &restore));
 
     let uninstall = match set.swarm {
-        Some(swarm) => uninstall_from_restored_swarm(ucp, swarm, &image),
-        None => uninstall_from_live_swarm(ucp, &image),
+        Some(swarm) => uninstall_from_restored_swarm(ucp, swarm, set, &image),
+        None => uninstall_from_live_swarm(ucp, set, &image),
     };
     let restore = PlannedRestoreStep {
         action: "Restore UCP on the same machine".to_owned(),
@@ -74,9 +74,10 @@ fn uninstall_command(image: &Image, quoted_id: &str) -> String {
 /// It only removes the installation that was backed up, which has the ID of its Swarm or one in its containers' labels.
 /// Other nodes may have parts of UCP although this one has none, so `uninstall-ucp` runs even then, but may fail. Any
 /// other failure ends the step, because nothing else can remove UCP from the other nodes.
-fn uninstall_from_live_swarm(ucp: &ArchiveRecord, image: &Image) -> PlannedRestoreStep {
+fn uninstall_from_live_swarm(ucp: &ArchiveRecord, set: ClusterRestore<'_>, image: &Image) -> PlannedRestoreStep {
     let mut commands = vec![FIND_SWARM.to_owned(), REQUIRE_MANAGER.to_owned()];
     commands.extend(FIND_INSTALLATION.map(str::to_owned));
+    commands.extend(interlock::save(set));
     if let Some(id) = ucp.captured("cluster").map(shell_quoted) {
         commands.push(format!(
             "if test \"$swarm\" = {id} || grep -qxF -e {id} <<< \"$instances\"; then\n  \
@@ -110,13 +111,19 @@ fn uninstall_from_live_swarm(ucp: &ArchiveRecord, image: &Image) -> PlannedResto
 ///
 /// `uninstall-ucp` waits for every node, so it may time out after a disaster. The step then removes the services and
 /// containers itself. Exit codes from 125 mean that Docker could not run the command, or that it was interrupted.
-fn uninstall_from_restored_swarm(ucp: &ArchiveRecord, swarm: &ArchiveRecord, image: &Image) -> PlannedRestoreStep {
+fn uninstall_from_restored_swarm(
+    ucp: &ArchiveRecord,
+    swarm: &ArchiveRecord,
+    set: ClusterRestore<'_>,
+    image: &Image,
+) -> PlannedRestoreStep {
     let name = &image.name;
     let run = match ucp.captured("cluster").map(shell_quoted) {
         Some(id) => uninstall_command(image, &id),
         None => format!("docker container run --rm -it {RUN} {name} uninstall-ucp --interactive"),
     };
     let mut commands = Vec::from_iter(swarm::require_restored_manager(swarm));
+    commands.extend(interlock::save(set));
     commands.push(format!(
         "{run} || {{\n  \
            test $? -lt 125\n  \

@@ -129,6 +129,9 @@ struct ResultEntry {
     /// Whether any report is also in the history. That is never so for the entries of earlier releases.
     #[serde(default)]
     has_history: bool,
+    /// Whether the report is a read error with which a merging run has already ended.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_reported: bool,
 }
 
 /// The state of the stored entry for an archive.
@@ -260,6 +263,7 @@ impl Results {
             partition: self.partition().map(|partition| partition.index),
             archive: None,
             has_history: true,
+            is_reported: false,
         };
         self.claim(archive, entry, has_no_entry)
     }
@@ -344,6 +348,23 @@ impl Results {
     pub fn reports(&self, archives: &[ArchivePath]) -> impl Iterator<Item = ArchiveRecord> {
         self.refresh();
         archives.chunks(REPORTS_AT_A_TIME).flat_map(|archives| self.read_reports(archives))
+    }
+
+    /// Notes that a merging run has ended with the read error of this archive.
+    pub fn mark_reported(&self, archive: &ArchivePath) {
+        if let Some(entry) = self.read_error(archive) {
+            self.write(archive, &ResultEntry { is_reported: true, ..entry });
+        }
+    }
+
+    /// Whether the result is a read error of an earlier audit. The workers of this one will try the archive again.
+    pub fn is_reported(&self, archive: &ArchivePath) -> bool {
+        self.read_error(archive).is_some_and(|entry| entry.is_reported)
+    }
+
+    fn read_error(&self, archive: &ArchivePath) -> Option<ResultEntry> {
+        let entry: ResultEntry = serde_json::from_slice(&self.storage.read(&entry_name(archive)).ok()??).ok()?;
+        (entry.archive.as_ref()?.verdict == Overall::Error).then_some(entry)
     }
 
     fn read_reports(&self, archives: &[ArchivePath]) -> Vec<ArchiveRecord> {

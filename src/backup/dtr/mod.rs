@@ -181,8 +181,8 @@ impl Dtr {
         }
         if self.options.offline {
             warnings.push(
-                "DTR's database is stopped during an offline backup; if the backup is interrupted, check that DTR \
-                 answers"
+                "DTR's database is stopped during an offline backup, so take this replica out of the load balancer \
+                 first; if the backup is interrupted, check that DTR answers"
                     .to_owned(),
             );
         }

@@ -10,6 +10,7 @@
 
 mod encryption;
 mod errors;
+mod health;
 mod output_dir;
 
 use std::io::{self, Write};
@@ -104,6 +105,7 @@ struct InspectedUcp {
     version: Version,
     id: Option<String>,
     has_selinux: bool,
+    has_health_checks: bool,
     /// The output directory and the name of the file in it, or `None` for standard output.
     output: Option<(OutputDir, String)>,
 }
@@ -117,8 +119,7 @@ impl Ucp {
     /// Determines the image, the version and the instance ID from the options and the running UCP.
     fn identify(
         &self,
-        containers: &[String],
-        context: &BackupContext,
+        container: Option<Container>,
         warnings: &mut Vec<String>,
     ) -> Result<(String, Version, Option<String>), BackupError> {
         let UcpOptions { docker, image, id, .. } = &self.options;
@@ -128,17 +129,6 @@ impl Ucp {
         }
         if let Some(id) = id {
             validate_id(id)?;
-        }
-
-        let name = VERSIONED_CONTAINERS.iter().find(|known| containers.iter().any(|name| name == **known));
-        let container = name.map(|name| Container::inspect(docker, name, context)).transpose()?;
-        if let (Some(name), Some(container)) = (name, &container)
-            && !container.is_running()
-        {
-            warnings.push(format!(
-                "the container {name} is not running, and a backup of a stopped UCP can be incomplete; check that UCP \
-                 is healthy"
-            ));
         }
 
         let running_version = container.as_ref().and_then(|container| {
@@ -206,7 +196,7 @@ impl Ucp {
     }
 
     fn backup_command(&self, inspected: &InspectedUcp, passphrase: Option<&Secret>) -> Command {
-        let InspectedUcp { image, version, id, has_selinux, output } = inspected;
+        let InspectedUcp { image, version, id, has_selinux, output, .. } = inspected;
         let mut command = self.options.docker.clone().with_watchdog();
         command = command.args(["container", "run", "--rm", "--log-driver", "none", "--name", CONTAINER]);
         command = command.args(["-v", "/var/run/docker.sock:/var/run/docker.sock"]);
@@ -387,7 +377,19 @@ impl Product for Ucp {
         }
 
         let mut warnings = Vec::new();
-        let (image, version, id) = self.identify(&containers, context, &mut warnings)?;
+        let name = VERSIONED_CONTAINERS.iter().find(|known| containers.iter().any(|name| name == **known));
+        let container = name.map(|name| Container::inspect(docker, name, context)).transpose()?;
+        if let (Some(name), Some(container)) = (name, &container)
+            && !container.is_running()
+        {
+            warnings.push(format!(
+                "the container {name} is not running, and a backup of a stopped UCP can be incomplete; check that UCP \
+                 is healthy"
+            ));
+        }
+
+        let has_health_checks = container.as_ref().is_some_and(Container::has_health_check);
+        let (image, version, id) = self.identify(container, &mut warnings)?;
         self.check_version(&version, &mut warnings)?;
         let output = match &self.options.output_dir {
             None => None,
@@ -421,7 +423,7 @@ impl Product for Ucp {
         };
         let name = archive_name(&[self.name(), version.as_str(), &engine.name], &context.now);
         let has_selinux = self.options.selinux.unwrap_or_else(|| engine.has_selinux());
-        self.inspected = Some(InspectedUcp { image, version, id, has_selinux, output });
+        self.inspected = Some(InspectedUcp { image, version, id, has_selinux, has_health_checks, output });
         Ok(Inspection {
             name,
             family: series,
@@ -449,6 +451,9 @@ impl Product for Ucp {
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
         let inspected = self.inspected.as_ref().ok_or_else(BackupError::not_inspected)?;
+        if inspected.has_health_checks {
+            health::wait(&self.options.docker, context)?;
+        }
         let mut report = ProductReport::default();
         match &self.options.passphrase {
             Some(passphrase) => self.run_encrypted_backup(inspected, passphrase, context, out, &mut report)?,

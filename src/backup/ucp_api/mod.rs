@@ -11,12 +11,14 @@
 //! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 mod api;
+mod history;
 mod job;
 mod next_step;
 mod own_copy;
 mod url;
 
 pub(crate) use crate::http::TrustedCas;
+pub use history::{UcpHistory, UcpHistoryEntry};
 
 use std::io::Write;
 use std::path::PathBuf;

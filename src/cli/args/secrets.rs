@@ -455,7 +455,7 @@ fn warn_if_readable_by_others(path: &Path) {
     use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
     if let Ok(metadata) = std::fs::metadata(path)
         && metadata.is_file()
-        && metadata.permissions().mode() & shared_bits(metadata.uid()) != 0
+        && metadata.permissions().mode() & shared_bits(path, metadata.uid()) != 0
     {
         let shown = escaped_path(path);
         output::print_warning(&format!(
@@ -467,9 +467,11 @@ fn warn_if_readable_by_others(path: &Path) {
 
 /// Returns the permission bits that expose a secret to other users. Group read access is accepted if this user does not
 /// own the file, because that is how a Kubernetes pod reads its secrets.
-fn shared_bits(owner: u32) -> u32 {
+fn shared_bits(path: &Path, owner: u32) -> u32 {
     let user = rustix::process::geteuid();
-    if user.is_root() || user.as_raw() == owner { 0o077 } else { 0o027 }
+    // Kubernetes always lets the group of a job read its secrets.
+    let can_be_private = (user.is_root() || user.as_raw() == owner) && !path.starts_with(JOB_FILES);
+    if can_be_private { 0o077 } else { 0o027 }
 }
 
 /// Runs the passphrase command, and takes the passphrase from the first line of its output.

@@ -161,6 +161,11 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
     }
 
+    if let Some(results) = results.as_ref().filter(|_| args.wait.is_some()) {
+        let unread = records.iter().filter(|record| record.verdict == Overall::Error);
+        unread.filter_map(|record| archives.get(&record.source)).for_each(|archive| results.mark_reported(archive));
+    }
+
     let is_quiet = args.reading.effort.quiet && reports.format == VerdictFormat::Text;
     if let Some(results) = results.filter(|_| is_quiet) {
         results.postpone_known_warnings(&mut audit, &args.paths);

@@ -77,7 +77,8 @@ impl AuditRun {
         let has_catalog = results.is_some_and(|results| results.catalog().is_some()) && options.read.hashes.sha256;
         let settings = read_settings(&typed.keys, &inside, &[]);
         let overview = has_catalog.then(|| OverviewSettings::new(&options, &settings)).flatten();
-        let survey = SurveyRequest { wants_overview: overview.is_some(), ..SurveyRequest::default() };
+        let survey =
+            SurveyRequest { wants_overview: overview.is_some(), wants_interlock: true, ..SurveyRequest::default() };
         let batch = Batch { archives, records, checksums, exclusions, inside, options, survey, secrets };
         Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
     }
@@ -221,8 +222,11 @@ pub(crate) fn wait(
         found = found.at(paths);
         let is_pending = |path: &ArchivePath| !is_json(path) && !complete.contains(path);
         let pending: Vec<_> = std::mem::take(&mut found.paths).into_iter().filter(is_pending).collect();
-        let are_missing: Vec<bool> =
-            results.reports(&pending).map(|report| report.unverified == Some(Unverified::Missing)).collect();
+        let is_missing = |(report, path): (ArchiveRecord, &ArchivePath)| {
+            report.unverified == Some(Unverified::Missing)
+                || (report.verdict == Overall::Error && results.is_reported(path))
+        };
+        let are_missing: Vec<bool> = results.reports(&pending).zip(&pending).map(is_missing).collect();
         if !are_missing.contains(&true) {
             return found;
         }

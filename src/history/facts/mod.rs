@@ -57,7 +57,13 @@ pub struct Facts {
     /// The dumps and databases that the field `databases` does not list. An empty `member` is the backup itself.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "known_databases")]
     pub other_databases: Vec<Database>,
+    /// The names of the configs of Interlock, oldest first, if an audit has read the objects of a Swarm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interlock_configs: Option<Vec<String>>,
 }
+
+/// The Swarm configs with the settings of Interlock have this name, and a number after it.
+pub const INTERLOCK_CONFIG: &str = "com.docker.ucp.interlock.conf";
 
 /// Skips the databases whose kinds only a later release knows.
 fn known_databases<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<Database>, D::Error> {

@@ -101,6 +101,11 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
              - If `refers` has more than one `*`, write only the part after the last one",
         ),
         (
+            "unnamed",
+            "a label from `refers`, such as `customer`. If a document lacks a value for `defines`, it could have any \
+             name, so the references with this label are not checked",
+        ),
+        (
             "unless",
             "pointers to values that make a reference optional. For example, with `/deleted`, an order that contains \
              `\"deleted\": true` may refer to a customer that does not exist. Null, false and empty values count as \
@@ -178,6 +183,7 @@ struct Query {
     roles: Vec<String>,
     /// The templates of the setting `defines`.
     templates: Vec<NameTemplate>,
+    unnamed_roles: Vec<String>,
 }
 
 impl Query {
@@ -222,9 +228,12 @@ impl Query {
             [text] => query.add(parse_single(text)?, Purpose::Size),
             _ => return Err("`size` must be one pointer".to_owned()),
         }
+        query.unnamed_roles = values("unnamed").to_vec();
         query.add_references(values("refers"), values("refers-size"), values("unless"))?;
 
-        for (name, needed) in [("size", "defines"), ("refers-size", "refers"), ("unless", "refers")] {
+        for (name, needed) in
+            [("size", "defines"), ("unnamed", "defines"), ("refers-size", "refers"), ("unless", "refers")]
+        {
             if !values(name).is_empty() && values(needed).is_empty() {
                 return Err(format!("`{name}` has no effect without `{needed}`"));
             }
@@ -540,6 +549,8 @@ fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
         if let Some(name) = template.fill(|placeholder| found.placeholders.get(&(index, placeholder))) {
             let definition = Definition { name, size: found.size, ..Definition::default() };
             result.evidence.push(Evidence::Definition(definition));
+        } else {
+            result.evidence.extend(query.unnamed_roles.iter().cloned().map(Evidence::Unnamed));
         }
     }
 

@@ -17,7 +17,7 @@ mod search;
 mod texts;
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{HashIndex, Limits, escaped, to_u64, to_usize};
@@ -49,6 +49,8 @@ pub struct ReferenceGraph {
     is_limit_reached: bool,
     /// Whether a member that may define names could not be read.
     has_unread_member: bool,
+    /// The roles whose references cannot be checked, because a possible target has no name.
+    unnamed_roles: BTreeSet<String>,
     /// Maps a namespace and a name to the bytes of their [`NameId`].
     name_ids: HashIndex<[u8; 4]>,
     names: Vec<Name>,
@@ -229,6 +231,11 @@ impl ReferenceGraph {
         self.has_unread_member = true;
     }
 
+    /// Records a member that may be the target of any reference with this `role`.
+    pub fn add_unnamed(&mut self, role: &str) {
+        self.unnamed_roles.insert(role.to_owned());
+    }
+
     /// Counts one item with a text of this length towards the limit, and returns whether the item may be kept.
     fn reserve(&mut self, text_bytes: usize) -> bool {
         let cost = to_u64(text_bytes / TEXT_BYTES_PER_ITEM).saturating_add(1);
@@ -327,6 +334,8 @@ impl ReferenceGraph {
                 "references not checked because a member that they may point to was not read".to_owned(),
             ));
         }
+        let is_checked = |kind: &EdgeKind| !self.unnamed_roles.contains(&*kind.role);
+        self.edges.retain(|edge| self.kinds.get(to_usize(edge.kind)).is_none_or(is_checked));
         for (path, reference) in std::mem::take(&mut self.increments) {
             if reference.needed_after > Some(self.full_up_to) {
                 self.refer(&path, &Reference { needed_after: None, ..reference });

@@ -94,9 +94,14 @@ impl ImageTables {
             }
             Table::Manifests => {
                 let key = row["pk"].as_str().filter(|key| key.len() <= MAX_KEY_BYTES)?;
-                let manifest = Manifest::new(key, row);
-                self.items += 4 + manifest.needed.len() + manifest.foreign.len() + manifest.platforms.len();
-                self.manifests.insert(manifest_key(key), manifest);
+                // A tag may name the manifest by its repository, even if the primary key begins with something else.
+                let rebuilt = row["repository"].as_str().zip(key.rsplit_once('@'));
+                let rebuilt = rebuilt.map(|(repository, (_, digest))| format!("{repository}@{digest}"));
+                for key in rebuilt.as_deref().filter(|rebuilt| *rebuilt != key).into_iter().chain([key]) {
+                    let manifest = Manifest::new(key, row);
+                    self.items += 4 + manifest.needed.len() + manifest.foreign.len() + manifest.platforms.len();
+                    self.manifests.insert(manifest_key(key), manifest);
+                }
             }
             Table::Blobs => {
                 let place = Blob::place_of_id(row["id"].as_str()?.as_bytes());

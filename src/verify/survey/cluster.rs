@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::{Limits, Secret, base_name, escaped_short, parent_path, to_usize};
+use veritar_history::INTERLOCK_CONFIG;
 use veritar_probe::{SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
 use zeroize::Zeroizing;
 
@@ -36,6 +37,11 @@ pub(super) struct ClusterState {
 }
 
 impl ClusterState {
+    /// Whether a member may be the log or the key of a swarm.
+    pub(super) fn may_be_of_swarm(path: &[u8]) -> bool {
+        [b".wal", &b".snap"[..], KEY_FILE].iter().any(|end| path.ends_with(end))
+    }
+
     pub(super) fn begin(&mut self, path: &[u8]) {
         let is_log = (path.ends_with(b".wal") || path.ends_with(b".snap"))
             && base_name(parent_path(parent_path(path))) == b"raft";
@@ -93,6 +99,20 @@ impl ClusterState {
         kinds.push(ClusterObjects { kind: "repositories".to_owned(), names: self.repositories.into_iter().collect() });
         kinds.retain(|objects| !objects.names.is_empty());
         (kinds, objects.err())
+    }
+
+    /// Returns the names of Interlock's configs, oldest first, or `None` if no swarm could be read.
+    pub(super) fn interlock_configs(&self) -> Option<Vec<String>> {
+        /// Each change of the settings leaves a config behind.
+        const MAX_CONFIGS: usize = 8;
+
+        let objects = self.swarm_objects().ok().filter(|objects| !objects.is_empty())?;
+        let configs =
+            objects.iter().filter(|((kind, _), _)| *kind == SwarmObjectKind::Config).map(|(_, config)| config);
+        let mut configs: Vec<_> = configs.filter(|config| config.name.starts_with(INTERLOCK_CONFIG)).collect();
+        configs.sort_by_key(|config| config.version);
+        let newest = configs.iter().skip(configs.len().saturating_sub(MAX_CONFIGS));
+        Some(newest.map(|config| escaped_short(config.name.as_bytes())).collect())
     }
 
     fn swarm_objects(&self) -> Result<SwarmObjects, &'static str> {

@@ -21,6 +21,8 @@ pub struct SurveyRequest {
     pub required: Vec<(String, PathFilter)>,
     /// Whether to make an [`Overview`].
     pub wants_overview: bool,
+    /// Whether the facts list the configs of Interlock.
+    pub wants_interlock: bool,
     /// Present if the facts get a [`Profile`](veritar_history::Profile). It has the paths that the user watches.
     pub profile: Option<Vec<String>>,
 }
@@ -45,7 +47,11 @@ pub struct Overview {
 
 pub(crate) struct Survey {
     required: RequiredPaths,
-    overview: Option<(Sizes, ClusterState)>,
+    sizes: Option<Sizes>,
+    cluster: Option<ClusterState>,
+    wants_interlock: bool,
+    /// Whether only the log of a swarm is of interest.
+    is_only_for_swarm: bool,
     /// The path of the current file, the size in its header, and the size so far.
     current: Option<(Vec<u8>, Option<u64>)>,
     bytes: u64,
@@ -55,12 +61,14 @@ pub(crate) struct Survey {
 
 impl Survey {
     pub(crate) fn of(request: SurveyRequest) -> Option<Box<Self>> {
-        let overview = request.wants_overview.then(Default::default);
-        let is_needed = overview.is_some() || !request.required.is_empty();
-        is_needed.then(|| {
+        let wants_all_members = request.wants_overview || !request.required.is_empty();
+        (wants_all_members || request.wants_interlock).then(|| {
             Box::new(Self {
                 required: RequiredPaths::new(request.required),
-                overview,
+                sizes: request.wants_overview.then(Sizes::default),
+                cluster: (request.wants_overview || request.wants_interlock).then(ClusterState::default),
+                wants_interlock: request.wants_interlock,
+                is_only_for_swarm: !wants_all_members,
                 current: None,
                 bytes: 0,
                 total_bytes: 0,
@@ -70,6 +78,9 @@ impl Survey {
     }
 
     pub(crate) fn entry(&mut self, entry: &Entry<'_>) {
+        if self.is_only_for_swarm && !ClusterState::may_be_of_swarm(entry.path) {
+            return;
+        }
         let path = normalized(entry.path);
         self.required.add_entry(&path, entry);
         if !entry.kind.is_file() {
@@ -78,7 +89,7 @@ impl Survey {
         let time = entry.mtime.seconds;
         let (oldest, newest) = self.dates.unwrap_or((time, time));
         self.dates = Some((oldest.min(time), newest.max(time)));
-        if let Some((_, cluster)) = &mut self.overview {
+        if let Some(cluster) = &mut self.cluster {
             cluster.begin(&path);
         }
         (self.current, self.bytes) = (Some((path.into_owned(), known_size(entry.size))), 0);
@@ -86,13 +97,13 @@ impl Survey {
 
     pub(crate) fn data(&mut self, bytes: &[u8]) {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        if let Some((_, cluster)) = &mut self.overview {
+        if let Some(cluster) = &mut self.cluster {
             cluster.data(bytes);
         }
     }
 
     pub(crate) fn hole(&mut self, bytes: u64) {
-        if let Some((_, cluster)) = &mut self.overview {
+        if let Some(cluster) = &mut self.cluster {
             cluster.hole(bytes);
         }
     }
@@ -101,15 +112,15 @@ impl Survey {
         let Some((path, size)) = self.current.take() else { return };
         self.required.add_file(&path, size.unwrap_or(self.bytes) > 0);
         // The holes of a sparse file take no space.
-        if let Some((sizes, cluster)) = &mut self.overview {
+        if let Some(sizes) = &mut self.sizes {
             sizes.add(&path, self.bytes);
             self.total_bytes = self.total_bytes.saturating_add(self.bytes);
-            cluster.end();
         }
+        self.cluster.iter_mut().for_each(ClusterState::end);
     }
 
     pub(crate) fn set_unlock_keys(&mut self, keys: &[Secret]) {
-        if let Some((_, cluster)) = &mut self.overview {
+        if let Some(cluster) = &mut self.cluster {
             cluster.unlock_keys = keys.to_vec();
         }
     }
@@ -119,8 +130,12 @@ impl Survey {
         self.required.check()
     }
 
+    pub(crate) fn interlock_configs(&self) -> Option<Vec<String>> {
+        self.cluster.as_ref().filter(|_| self.wants_interlock)?.interlock_configs()
+    }
+
     pub(crate) fn into_overview(self) -> Option<Box<Overview>> {
-        let (sizes, cluster) = self.overview?;
+        let (sizes, cluster) = self.sizes.zip(self.cluster)?;
         let ((directories, files), (cluster, unread_cluster)) = (sizes.finish(), cluster.finish());
         Some(Box::new(Overview {
             bytes: self.total_bytes,

@@ -19,6 +19,7 @@ mod show;
 mod swarm;
 mod ucp;
 mod ucp_api;
+mod ucp_history;
 
 use std::ffi::{OsStr, OsString};
 use std::num::NonZeroUsize;
@@ -50,6 +51,11 @@ pub(crate) fn run(args: args::Backup, config: Option<&Path>) -> Result<Exit, Cli
         BackupCommand::RestartEngine => return swarm::restart_engine(),
         BackupCommand::Product(command) => command,
     };
+    if let ProductCommand::UcpApi(args) = &*command
+        && args.list
+    {
+        return ucp_history::run(args);
+    }
     let common = command.common();
     let notifier = Arc::new(Notifier::new(&common.notify)?);
     let prepared = PreparedBackup::new(&command).inspect_err(|error| report_refusal(&command, &notifier, error))?;

@@ -16,7 +16,7 @@ use crate::cli::terminal::exit::CliError;
 /// The usage that clap generates is wider than 80 columns.
 const USAGE: &str = "\
 veritar backup ucp-api [OPTIONS] --url <URL> --token-file <FILE>
-           --to <DIRECTORY>";
+           <--to <DIRECTORY>|--list>";
 
 const EXAMPLES: &str = r"Examples:
   # Back up UCP, with its /srv/ucp mounted here at /mnt/ucp
@@ -24,13 +24,13 @@ const EXAMPLES: &str = r"Examples:
     --ca ca.pem --host-path /srv/ucp --collect /mnt/ucp \
     --to /backups --passphrase-file pass
 
-  # Wait for a backup that is already running
+  # List the backups that UCP knows
   veritar backup ucp-api --url https://ucp.example --token-file token \
-    --ca ca.pem --host-path /srv/ucp --collect /mnt/ucp \
-    --to /backups --passphrase-file pass --wait-for-backup 30m";
+    --ca ca.pem --list";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, override_usage = USAGE)]
+#[command(mut_arg("to", |to| to.required(false).required_unless_present("list").default_value_if("list", "true", ".")))]
 pub(super) struct UcpApiArgs {
     /// URL of UCP, as `https://HOST[:PORT]`
     #[arg(long, value_name = "URL")]
@@ -102,6 +102,12 @@ pub(super) struct UcpApiArgs {
     #[arg(long, alias = "patience", value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
+    /// Only list the backups that UCP knows
+    ///
+    /// The list includes backups that were made in the web interface. The exit code is 1 if the newest finished backup
+    /// has failed, and 3 if there is none. veritar reads no archive, and sends no notification.
+    #[arg(long)]
+    pub(super) list: bool,
     #[command(flatten)]
     pub(super) common: CommonArgs,
 }
@@ -109,6 +115,13 @@ pub(super) struct UcpApiArgs {
 impl UcpApiArgs {
     /// Builds the product. `passphrase` is the passphrase that encrypts the archive.
     pub(super) fn product(&self, passphrase: Option<&Secret>) -> Result<Box<dyn Product>, CliError> {
+        if self.list {
+            return Err(CliError::Usage("`list` makes no backup; remove it from the plan".to_owned()));
+        }
+        Ok(Box::new(self.client(passphrase)?))
+    }
+
+    pub(super) fn client(&self, passphrase: Option<&Secret>) -> Result<UcpApi, CliError> {
         let seconds = |count: u32| Duration::from_secs(count.into());
         if self.encrypt_by_product {
             self.common.check_not_compressed()?;
@@ -122,7 +135,7 @@ impl UcpApiArgs {
             }
             None => TrustedCas::System,
         };
-        Ok(Box::new(UcpApi::new(UcpApiOptions {
+        Ok(UcpApi::new(UcpApiOptions {
             url: self.url.clone(),
             token: secrets::secret_file("token file", &self.token_file)?,
             trusted_cas,
@@ -138,6 +151,6 @@ impl UcpApiArgs {
                 outage: seconds(self.stall_timeout),
                 ..UcpApiTiming::default()
             },
-        })))
+        }))
     }
 }

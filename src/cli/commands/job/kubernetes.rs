@@ -24,6 +24,9 @@ const MAX_HOURS: u32 = 12;
 /// The maximum length of the name of a volume.
 const MAX_VOLUME_NAME: usize = 63;
 
+/// The label with the name of the CronJob that has started a Job.
+const LABEL: &str = "app.kubernetes.io/instance";
+
 /// Returns the manifest as YAML. Its leading comments say what must be created first.
 pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Definition) -> Result<String, CliError> {
     let JobArgs { name, workers, .. } = job;
@@ -52,9 +55,16 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
         "template": pod(job, definition, &claims, "judge", &arguments, |file| file.needed_by.includes_merge()),
     });
 
+    // The Jobs of a CronJob have its name with a suffix.
+    let verdict = match schedule {
+        None => format!("job/{name}-verdict"),
+        Some(_) => format!(
+            "\"$(kubectl get jobs --selector {LABEL}={name}-verdict --sort-by .metadata.creationTimestamp --output name | tail -n 1)\""
+        ),
+    };
     let mut text = format!(
         "# {name} verifies the archives. {name}-verdict merges the results. To see the verdict: kubectl logs --follow \
-         job/{name}-verdict\n"
+         {verdict}\n"
     );
     if !claims.is_empty() {
         text.push_str(
@@ -77,7 +87,11 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
                 "apiVersion": "batch/v1",
                 "kind": "CronJob",
                 "metadata": { "name": name },
-                "spec": { "schedule": schedule, "concurrencyPolicy": "Forbid", "jobTemplate": { "spec": spec } },
+                "spec": {
+                    "schedule": schedule,
+                    "concurrencyPolicy": "Forbid",
+                    "jobTemplate": { "metadata": { "labels": { LABEL: name } }, "spec": spec },
+                },
             }),
         };
         let document = serde_saphyr::to_string(&document)

@@ -29,6 +29,7 @@ pub(super) fn check(restore: ClusterRestore<'_>, target: &RestoreTarget) -> Resu
             "inactive" | "" => {
                 check_containers(&info)?;
                 check_address(restore.manager_address())?;
+                check_address(restore.data_path_address())?;
             }
             state if restore.keeps_swarm() => host = check_manager(&info, state, restore.ucp_instance())?,
             state => return Err(swarm_in_the_way(state, restore)),

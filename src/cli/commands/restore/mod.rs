@@ -80,7 +80,8 @@ pub(crate) struct RestoreArgs {
     /// Run all steps without confirmation
     ///
     /// veritar audits the backups first. This option works only if the audit finds that the newest backups are ready
-    /// for a restore.
+    /// for a restore. To restore DTR without a terminal, set the environment variables UCP_USERNAME, UCP_PASSWORD and
+    /// DTR_EXTERNAL_URL.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -228,6 +229,9 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
             if set.verdict == Readiness::Ready { "these are not the newest backups" } else { "the set is not ready" };
         output::print_error(&format!("{state}; run without --yes to confirm the restore"));
         return Ok(ControlFlow::Break(Exit::Fail));
+    }
+    if args.yes {
+        terminal::check_answerable(&restore.asked_variables())?;
     }
     if !args.yes && terminal::ask("Begin?")? != Answer::Yes {
         return Ok(ControlFlow::Break(Exit::Inconclusive));

@@ -49,3 +49,18 @@ fn read(question: &str) -> io::Result<Option<String>> {
     writeln!(stderr)?;
     Ok((!line.is_empty()).then(|| String::from_utf8_lossy(&line).trim().to_owned()))
 }
+
+/// Fails if a step would ask for one of the `variables`, and nobody could answer. Earlier steps would by then have
+/// removed the old installation. A script may pipe all answers in.
+pub(super) fn check_answerable(variables: &[&str]) -> Result<(), CliError> {
+    use rustix::fs::{FileType, fstat};
+
+    let input = io::stdin();
+    let is_unset = |name: &&str| std::env::var_os(name).is_none_or(|value| value.is_empty());
+    let unset: Vec<&str> = variables.iter().copied().filter(is_unset).collect();
+    let is_piped = fstat(&input).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode) != FileType::CharacterDevice);
+    if unset.is_empty() || io::IsTerminal::is_terminal(&input) || (is_piped && unset == variables) {
+        return Ok(());
+    }
+    Err(CliError::Usage(format!("there is no terminal for the questions about DTR; set {}", unset.join(", "))))
+}
