@@ -12,7 +12,7 @@ use veritar_history::document::ArchiveRecord;
 use veritar_io::Source;
 use veritar_report::{ArchiveReport, archive_record};
 use veritar_testkit::products::images::{self, Blob, VOLUME, by_id, classic};
-use veritar_testkit::products::{Member, TIME, dtr, pack};
+use veritar_testkit::products::{Member, dtr, pack};
 use veritar_verify::{Archive, HashAlgorithms, Verification, VerifyOptions, verify_with_facts};
 
 const METADATA: &str = "dtr-2026-11-20T0100.tar";
@@ -151,7 +151,18 @@ fn images_pushed_between_the_backups_are_a_warning() {
     }
     let message = format!("{EARLIER_IMAGES} lacks 2 blobs: library/web:2.0 ({})", short(&web.config));
     let newer = format!("warning audit/images-older the metadata is newer than the images: {message}");
-    assert_eq!(compared(&dtr::full(), EARLIER_IMAGES, &storage), [&*newer]);
+    // `web` is pushed this many seconds after the time of `EARLIER_IMAGES`.
+    let midnight = "2026-11-20T00:00:00Z".parse::<jiff::Timestamp>().unwrap().as_second();
+    let with_times = |web: i64, as_object: bool| {
+        let mut metadata = dtr::full();
+        edit(&mut metadata, "tags", |tag| {
+            let seconds = midnight + if tag["name"] == "1" { -1_000_000 } else { web };
+            let time = jiff::Timestamp::from_second(seconds).unwrap().to_string();
+            tag["updatedAt"] =
+                if as_object { json!({"$reql_type$": "TIME", "epoch_time": seconds}) } else { json!(time) };
+        });
+        metadata
+    };
 
     // Of two backups of the same day, the times of the files decide.
     let of_day = |name: &str, members: &[Member], modified: &str| {
@@ -161,30 +172,19 @@ fn images_pushed_between_the_backups_are_a_warning() {
     };
     for (images_time, code) in [("01:00", "audit/images-older"), ("03:00", "audit/images-incomplete")] {
         let found = audited(&[
-            of_day("dtr-2026-11-20.tar", &dtr::full(), "2026-11-20T02:00:00Z"),
+            of_day("dtr-2026-11-20.tar", &with_times(60, false), "2026-11-20T02:00:00Z"),
             of_day("images-2026-11-20.tar", &storage, &format!("2026-11-20T{images_time}:00Z")),
         ]);
         assert!(found.len() == 1 && found[0].contains(code), "{found:?}");
     }
 
-    // The metadata may state when a tag was pushed. All files of the storage are of `TIME`.
-    let with_times = |web: i64, as_object: bool| {
-        let mut metadata = dtr::full();
-        edit(&mut metadata, "tags", |tag| {
-            let seconds = TIME as i64 + if tag["name"] == "1" { -1_000_000 } else { web };
-            let time = jiff::Timestamp::from_second(seconds).unwrap().to_string();
-            tag["updatedAt"] =
-                if as_object { json!({"$reql_type$": "TIME", "epoch_time": seconds}) } else { json!(time) };
-        });
-        metadata
-    };
     for as_object in [false, true] {
         assert_eq!(compared(&with_times(60, as_object), EARLIER_IMAGES, &storage), [&*newer]);
         let lost = compared(&with_times(-900_000, as_object), EARLIER_IMAGES, &storage);
         assert_eq!(lost, [format!("error audit/images-incomplete blobs of images are missing: {message}")]);
     }
-    // Names and times of files may be wrong; a push after the newest file is not.
-    assert_eq!(compared(&with_times(60, false), IMAGES, &storage), [newer.replace(EARLIER_IMAGES, IMAGES)]);
+    // Names and times of files may be wrong; a push after both the backup and its newest file is not.
+    assert_eq!(compared(&with_times(9000, false), IMAGES, &storage), [newer.replace(EARLIER_IMAGES, IMAGES)]);
 
     // Another storage is not an older one.
     remove(&mut storage, &hello.layers[0]);

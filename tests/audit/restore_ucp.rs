@@ -24,6 +24,7 @@ case "$*" in
     'service ls'*) echo ucp-exporter; test ! -e installed || echo ucp-manager-agent ;;
     *' uninstall-ucp '*) test ! -e down && test "${*: -1}" = "$(cat installed)" && rm installed ;;
     *' restore'*) test ! -e installed && cat > input && echo "$*" > arguments ;;
+    'service inspect ucp-interlock'*) exit 1 ;;
     'node ls' | 'swarm join-token'*) ;;
     *) echo "$*" >> unexpected ;;
 esac

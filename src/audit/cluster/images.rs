@@ -233,7 +233,8 @@ impl BackupOrder {
             None => images.modified.into_iter().chain(metadata.taken()).min(),
         };
         // The dates may be wrong. A push after both the image backup and its newest file proves the order.
-        let has_later_push = last_push.zip(taken.max(images.newest_member)).is_some_and(|(push, end)| push > end);
+        let latest = images.stated_time().map(|time| time.end).or(taken);
+        let has_later_push = last_push.zip(latest.max(images.newest_member)).is_some_and(|(push, end)| push > end);
         let is_metadata_newer = is_metadata_taken_later || has_later_push;
 
         // A receipt says when the archiving began. Any other time may be that of its end, which can be hours later.

@@ -3,7 +3,7 @@
 //! The backup is a copy of the directory `swarm` in Docker's *data root*, which is usually `/var/lib/docker`. Values
 //! such as the manager's address were *captured* from the archive during its verification.
 
-use std::net::{IpAddr, SocketAddr};
+use core::net::{IpAddr, SocketAddr};
 
 use veritar_backup::SWARM_LOCK;
 use veritar_core::shell_quoted;
