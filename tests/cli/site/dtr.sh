@@ -11,7 +11,10 @@ back_up() {
     on "$2" veritar backup all --plan worker.toml &> log
     veritar audit backups --passphrase-file pw &> log
 }
-restore() { on "$1" veritar restore "${@:2}" --yes --work-dir "$1/work" <<< $'admin\npassword\nhttps://dtr.example'; }
+restore() {
+    UCP_USERNAME=admin UCP_PASSWORD=password DTR_EXTERNAL_URL=https://dtr.example \
+        on "$1" setsid --wait veritar restore "${@:2}" --yes --work-dir "$1/work" < /dev/null
+}
 
 boot m1 1; boot m2 2; boot m3 3; boot w1 4
 on m1 docker swarm init --advertise-addr 10.99.0.1 > log

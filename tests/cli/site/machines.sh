@@ -47,5 +47,5 @@ boot() {
 
 power_off() { for name; do ip link delete "to-$name"; kill -9 "$(cat "$name/pid")"; done; }
 
-# join NAME ROLE MANAGER: the manager must have the first address.
-join() { on "$1" docker swarm join --token "$(on "$3" docker swarm join-token --quiet "$2")" 10.99.0.1:2377 > log; }
+# join NAME ROLE MANAGER OPTION...: runs the command that the manager prints, which has the address that it advertises.
+join() { on "$1" $(on "$3" docker swarm join-token "$2" | grep 'docker swarm join') "${@:4}" &> log; }

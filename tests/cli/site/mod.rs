@@ -23,6 +23,12 @@ fn a_restored_cluster_with_ucp_and_dtr_is_backed_up_again() {
 }
 
 #[test]
+#[ignore = "nightly: runs seven engines"]
+fn a_joined_manager_is_restored_with_its_addresses_and_interlock() {
+    run_site("joined.sh");
+}
+
+#[test]
 #[ignore = "nightly: runs two engines"]
 fn msr_3_on_swarm_is_backed_up_and_restored() {
     run_site("msr.sh");

@@ -36,7 +36,9 @@ ucp-install | ucp-restore)
 ucp-uninstall-ucp)
     option id
     ! docker node ls --format '{{.Status}}' | grep -v Ready || fail 'timed out'
-    docker service rm ucp-manager-agent ;;
+    docker service ls --quiet --filter name=ucp- | xargs docker service rm
+    docker config ls --quiet --filter name=com.docker.ucp.interlock | xargs --no-run-if-empty docker config rm
+    docker container ls --all --quiet --filter name=ucp-controller | xargs --no-run-if-empty docker container rm --force ;;
 ucp-backup)
     cd "$(mktemp -d -p "$SITE")"
     tar -xf "$CORPUS/good/ucp-mke-3.4.5.tar"
