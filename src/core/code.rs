@@ -503,6 +503,14 @@ codes! {
         "second archive after the end-of-archive marker",
         "A second backup was appended to the file. tar programs stop at the first end-of-archive marker, so they restore only the older backup.",
         "Split the file at the reported offset, and verify each part separately. The last part is the newest.";
+    TAR_LEFTOVERS = "tar/leftovers", Info, Fail,
+        "the last record repeats earlier bytes",
+        "Old tar programs did not clear their buffer, so a copy of earlier bytes follows the end-of-archive marker. No member is lost.",
+        "No action is needed.";
+    TAR_UNMARKED_END = "tar/unmarked-end", Warning(Routine), Fail,
+        "the program that wrote the archive did not mark its end",
+        "The headers have the form of the tar of Coherent, which wrote no end-of-archive marker. Nothing can show whether further members followed.",
+        "Check that the archive has all the files you expect.";
     TAR_INDEX = "tar/index", Info, Fail,
         "index after the end-of-archive marker",
         "The compressor pixz appends an index so that it can extract one member without reading the others. tar programs ignore the index.",
@@ -719,9 +727,13 @@ codes! {
         "zip members overlap",
         "Several members share the same bytes. No backup program writes this, and such a file can expand to an enormous size.",
         "Do not extract this file. Find out where it came from.";
+    ZIP_WRAPPED = "zip/wrapped-size", Warning(Routine), Fail,
+        "sizes or offsets are stored modulo 4 GiB",
+        "The program that wrote the file did not use zip64. The checksums confirm the content, but many programs cannot extract it.",
+        "Extract the file with `veritar extract`.";
     ZIP_UNSUPPORTED = "zip/unsupported", Error, Inconclusive,
         "a zip member is encrypted, or uses an unsupported method",
-        "The content of this member was not checked. veritar reads the methods stored, deflate, Deflate64, bzip2, zstd and xz.",
+        "The content of this member was not checked. veritar reads the methods stored, shrink, implode, deflate, Deflate64, bzip2, zstd and xz.",
         "Extract the file with `7zz x`, and verify the resulting directory.";
     ZIP_EXTRA_DATA = "zip/extra-data", Warning(Routine), Fail,
         "zip file has data that belongs to no member",
@@ -1244,7 +1256,7 @@ codes! {
         "Write each dump to a file of its own, or use `mysqldump --databases` or `pg_dump --create`. To restore this file, split it where the later dump begins. If only the last dump matters, add `--severity sql/overwritten-table=warning`.";
     SQL_NO_END = "sql/no-end-marker", Error, Inconclusive,
         "SQL dump has no end marker",
-        "Dump programs normally end a dump with a special line. This dump lacks that line, so veritar cannot tell whether the dump is truncated. The line is also missing if the dump was made with an option such as `--compact`, or by a program that veritar does not know.",
+        "Dump programs normally end a dump with a special line. This dump lacks that line, so veritar cannot tell whether the dump is truncated. The line is also missing if the dump was made with an option such as `--compact`, by pg_dump 7 or MySQL 4.0, or by a program that veritar does not know.",
         "Use pg_dump, mysqldump, mariadb-dump or sqlite3 without options such as `--compact`. To accept the dump as it is, use `--allow-unknown`.";
     SQL_RUNS_COMMANDS = "sql/runs-commands", Warning(Routine), Fail,
         "SQL dump runs commands of the operating system",

@@ -77,9 +77,9 @@ pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_pat
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, before_secret};
 pub use tables::{TableSize, TableSizes};
 pub use text::{
-    Charset, CharsetGuesser, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed, composed_text, counted,
-    counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path, escaped_short, from_hex, hex,
-    hex_digits, human_bytes, human_duration, is_plain, parse_duration, percent_encoded, read_escape, shell_quoted,
-    unescaped,
+    Charset, CharsetGuesser, ContentDecoder, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed,
+    composed_text, counted, counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path,
+    escaped_short, from_hex, hex, hex_digits, human_bytes, human_duration, is_plain, parse_duration, percent_encoded,
+    read_escape, shell_quoted, unescaped,
 };
 pub use urgency::Urgency;

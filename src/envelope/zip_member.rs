@@ -20,17 +20,25 @@ use crate::{bzip2, xz, zstd};
 /// The signature of the *data descriptor*, which follows a member whose size was unknown when its header was written.
 pub const ZIP_DESCRIPTOR: &[u8] = b"PK\x07\x08";
 
-/// The offset of the compressed size in a data descriptor.
-const DESCRIPTOR_SIZE_OFFSET: usize = 8;
+/// The offset of the compressed size in a data descriptor, after any signature.
+const DESCRIPTOR_SIZE_OFFSET: usize = 4;
 
-/// A data descriptor is recognised by this many bytes, which end with the lower half of the compressed size.
-const DESCRIPTOR_HEAD_BYTES: usize = 12;
+/// The length of a data descriptor without a signature. The signature of the next record shows where it is.
+const BARE_DESCRIPTOR_BYTES: usize = 12;
 
 /// A compression method that veritar reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names are those of the methods")]
 pub enum ZipMethod {
     Stored,
+    /// The data of the two methods of PKZIP 1 has no end marker, so they need the size of the content.
+    Shrink {
+        bytes: u64,
+    },
+    Implode {
+        bytes: u64,
+        flags: u16,
+    },
     Deflate,
     Deflate64,
     Bzip2,
@@ -138,6 +146,12 @@ impl ZipDecoder {
             }
             (ZipMethod::Deflate, _) => self.inflater.inflate(&mut **layer, length, emit)?,
             (ZipMethod::Deflate64, _) => inflate64(&mut **layer, length, emit)?,
+            (ZipMethod::Shrink { bytes }, _) => {
+                expand(&mut **layer, length, &mut compcol::zip_shrink::Decoder::raw(bytes), emit)?
+            }
+            (ZipMethod::Implode { bytes, flags }, _) => {
+                expand(&mut **layer, length, &mut compcol::zip_implode::Decoder::raw_from_gp_flags(flags, bytes), emit)?
+            }
             (ZipMethod::Stored, _) => copy(&mut **layer, length, emit)?,
             (ZipMethod::Bzip2, _) => decompress(layer, length, &|data| bzip2::open_bzip2(data, depth, limits), emit)?,
             (ZipMethod::Zstd, _) => decompress(layer, length, &|data| zstd::open_zstd(data, depth, limits), emit)?,
@@ -179,6 +193,29 @@ impl ZipInflater {
         let mut start = [0; 64];
         let _ = Decompress::new(false).decompress(data, &mut start, FlushDecompress::None);
         start
+    }
+
+    /// Whether deflated `data` expands to more than its stated `bytes`, as it does if they are stated modulo 4 GiB. To
+    /// save time, this is only tested if the start of the data is compressed well enough.
+    pub fn exceeds(data: &[u8], bytes: u64) -> bool {
+        const MAX_RATIO: u64 = 1032;
+        const SAMPLE_BYTES: u64 = 1 << 20;
+
+        let (length, wrapped_bytes) = (to_u64(data.len()), bytes.saturating_add(1 << 32));
+        if length.saturating_mul(MAX_RATIO) < wrapped_bytes {
+            return false;
+        }
+        let (mut state, mut output) = (Decompress::new(false), vec![0; WINDOW_BYTES]);
+        while state.total_out() <= bytes {
+            let (read, written) = (state.total_in(), state.total_out());
+            let estimate = length.saturating_mul(written).checked_div(read).unwrap_or(0);
+            let is_plausible = written < SAMPLE_BYTES || estimate > bytes.saturating_add(1 << 29);
+            let input = data.get(to_usize(read)..).unwrap_or_default();
+            if !is_plausible || !matches!(state.decompress(input, &mut output, FlushDecompress::None), Ok(Status::Ok)) {
+                return false;
+            }
+        }
+        true
     }
 
     /// Decodes `data` ahead of the reader. Returns `None` if it is damaged or expands to more than `max_bytes`. The
@@ -284,16 +321,23 @@ impl StoredData {
     /// Searches the next window for a data descriptor that states its own distance from the start of the data. The
     /// descriptors of a zip file inside the member state smaller sizes, so they do not match.
     fn distance_to_descriptor(&self, source: &mut dyn Source) -> io::Result<Option<u64>> {
-        const SEARCHED_BYTES: usize = WINDOW_BYTES + DESCRIPTOR_HEAD_BYTES;
+        const SEARCHED_BYTES: usize = WINDOW_BYTES + BARE_DESCRIPTOR_BYTES + ZIP_DESCRIPTOR.len();
 
         let available = source.peek(SEARCHED_BYTES)?;
         let window = available.get(..SEARCHED_BYTES).unwrap_or(available);
-        let states_its_distance = |offset: &usize| {
-            let stated = bytes_at(window, offset.saturating_add(DESCRIPTOR_SIZE_OFFSET)).map(u32::from_le_bytes);
-            let distance = self.read_bytes.saturating_add(to_u64(*offset));
-            stated.map(u64::from) == Some(distance & u64::from(u32::MAX))
+        let descriptor_near = |signature: usize| {
+            let (start, fields) = match bytes_at(window, signature)? {
+                [_, _, 7, 8] => (signature, signature.checked_add(ZIP_DESCRIPTOR.len())?),
+                [_, _, 3, 4] | [_, _, 1, 2] => {
+                    signature.checked_sub(BARE_DESCRIPTOR_BYTES).map(|start| (start, start))?
+                }
+                _ => return None,
+            };
+            let stated = u32::from_le_bytes(bytes_at(window, fields.checked_add(DESCRIPTOR_SIZE_OFFSET)?)?);
+            let distance = self.read_bytes.saturating_add(to_u64(start));
+            (u64::from(stated) == distance & u64::from(u32::MAX)).then_some(to_u64(start))
         };
-        Ok(memchr::memmem::find_iter(window, ZIP_DESCRIPTOR).find(states_its_distance).map(to_u64))
+        Ok(memchr::memmem::find_iter(window, b"PK").find_map(descriptor_near))
     }
 
     fn result(&self) -> Result<(), ZipFault> {
@@ -331,6 +375,37 @@ fn inflate64(source: &mut dyn Source, length: Option<u64>, emit: &mut Emit<'_>) 
         }
     })?;
     Ok(copied.and_then(|()| inflater.finished().then_some(()).ok_or_else(invalid)))
+}
+
+/// Decodes a method of PKZIP 1. The caller notices if the content is too short.
+fn expand(
+    source: &mut dyn Source,
+    length: Option<u64>,
+    decoder: &mut dyn compcol::Decoder,
+    emit: &mut Emit<'_>,
+) -> io::Result<Result<(), ZipFault>> {
+    let mut output = vec![0; WINDOW_BYTES];
+    let mut has_ended = false;
+    // `None` stands for the end of the data.
+    let mut decode = |mut input: Option<&[u8]>| {
+        while !has_ended {
+            let step = match input {
+                Some(input) => decoder.decode(input, &mut output),
+                None => decoder.finish(&mut output),
+            };
+            let (progress, status) =
+                step.map_err(|error| ZipFault::Corrupt(format!("invalid compressed data: {error}")))?;
+            has_ended = status == compcol::Status::StreamEnd;
+            input = input.and_then(|input| input.get(progress.consumed..));
+            match output.get(..progress.written).unwrap_or_default() {
+                [] if progress.consumed == 0 => break,
+                [] => {}
+                content => emit(to_u64(progress.consumed), Bytes::copy_from_slice(content))?,
+            }
+        }
+        Ok(())
+    };
+    Ok(copy(source, length, &mut |_, data| decode(Some(&data)))?.and_then(|()| decode(None)))
 }
 
 /// Lends the input of the archive to the decoder of one member. Decoders own their input, so it is shared.

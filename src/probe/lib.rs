@@ -95,8 +95,8 @@ pub use pki::{Certificate, check_directories, check_issued};
 pub use postgres::DumpVersions;
 pub use postgres::has_rows;
 pub use raft::{
-    SwarmKeyFile, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey, check_nodes,
-    unlock_key_file,
+    SwarmKeyFile, SwarmNetwork, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey,
+    check_nodes, unlock_key_file,
 };
 pub use reference_graph::{BrokenReference, ReferenceGraph};
 pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};

@@ -135,7 +135,10 @@ impl ReadArchive {
         let parts = self.split.iter().filter(|_| !layers.is_empty()).flat_map(|split| split.parts());
         let (databases, other_databases) =
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
-        let interlock_configs = verified.survey.as_ref().and_then(|survey| survey.interlock_configs());
+        let mut facts = Facts { losses, harmless, other_databases, ..structure };
+        if let Some(survey) = &verified.survey {
+            survey.add_swarm_settings(&mut facts);
+        }
         let contents = Contents {
             required_paths,
             has_encrypted_members: verified.has_encrypted_members,
@@ -164,11 +167,7 @@ impl ReadArchive {
             coverage: evaluation.coverage,
             findings,
         };
-        Verification {
-            outcome,
-            contents,
-            facts: Facts { losses, harmless, other_databases, interlock_configs, ..structure },
-        }
+        Verification { outcome, contents, facts }
     }
 
     /// Corrects the figures for a directory or a single file, both of which were read as if they were a tar.

@@ -383,6 +383,7 @@ impl ReadOutcome {
             end_marker: match self.summary.map(|summary| summary.end_marker) {
                 Some(tar::EndMarker::Complete) => EndMarker::Complete,
                 Some(tar::EndMarker::Short) => EndMarker::Short,
+                _ if self.findings.iter().any(|finding| finding.code == &code::TAR_UNMARKED_END) => EndMarker::Complete,
                 Some(tar::EndMarker::Missing) | None => EndMarker::Missing,
             },
             trailing_bytes: self.trailing_bytes(),

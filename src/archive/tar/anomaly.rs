@@ -8,7 +8,7 @@ use std::fmt;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{EntryKind, escaped, escaped_short};
 
-use super::differential::Differential;
+use super::differential::{Differential, V7_LINK_READERS};
 use super::dumpdir::Dumpdir;
 use super::misplaced::MisplacedField;
 use super::number::NumberError;
@@ -74,6 +74,10 @@ pub enum AnomalyKind {
     Salvaged(Vec<u8>),
     /// The end-of-archive marker is missing.
     EndMarkerMissing,
+    /// There is no end-of-archive marker, and the headers are those of a program that wrote none.
+    UnmarkedEnd,
+    /// This many bytes after the end-of-archive marker repeat an earlier record.
+    Leftovers(u64),
     /// The end-of-archive marker is one zero block instead of two.
     EndMarkerShort,
     /// A single zero block, followed by a header.
@@ -169,6 +173,8 @@ pub enum AnomalyKind {
     Incremental(Dumpdir),
     /// A link, device or FIFO with a size.
     LinkWithSize(u64),
+    /// A hard link that states the size of its file, as old programs wrote it.
+    OldLinkWithSize(u64),
     /// A directory with a size.
     DirectoryWithSize(u64),
     /// A file whose name ends in a slash.
@@ -238,6 +244,8 @@ impl AnomalyKind {
             Self::SuspectMember | Self::ShortMember { .. } => &code::TAR_PARTIAL,
             Self::Salvaged(_) => &code::SALVAGE_UNPROVED,
             Self::EndMarkerMissing => &code::TAR_END_MISSING,
+            Self::UnmarkedEnd => &code::TAR_UNMARKED_END,
+            Self::Leftovers(_) => &code::TAR_LEFTOVERS,
             Self::EndMarkerShort => &code::TAR_END_SHORT,
             Self::LoneZeroBlock => &code::TAR_LONE_ZERO_BLOCK,
             Self::SecondArchive => &code::TAR_SECOND_ARCHIVE,
@@ -266,7 +274,7 @@ impl AnomalyKind {
             Self::VolumeLabel(..) => &code::TAR_LABEL,
             Self::Incremental(_) => &code::TAR_INCREMENTAL,
             Self::AccessTimes => &code::TAR_ACCESS_TIMES,
-            Self::LinkWithSize(_) => &code::TAR_LINK_WITH_SIZE,
+            Self::LinkWithSize(_) | Self::OldLinkWithSize(_) => &code::TAR_LINK_WITH_SIZE,
             Self::DirectoryWithSize(_) => &code::TAR_DIRECTORY_WITH_SIZE,
             Self::TrailingSlash { .. } => &code::TAR_SLASH_FILE,
             Self::NulInName(_) => &code::TAR_NUL_IN_NAME,
@@ -285,6 +293,9 @@ impl AnomalyKind {
         match self {
             // The other readers fail instead of listing different members, and the cause has a finding of its own.
             Self::ParserDifferential(differential) if !differential.is_consistent() => Severity::Info,
+            // The size of an old link can end at a header by chance.
+            Self::ParserDifferential(differential) if differential.readers == V7_LINK_READERS => Severity::Warning,
+            Self::OldLinkWithSize(_) => Severity::Info,
             Self::Incremental(list) if list.malformed > 0 || !list.is_complete() => Severity::Error,
             Self::Incremental(list) if list.unchanged == 0 => Severity::Info,
             Self::TrailingSlash { is_file_for_python: true, .. } | Self::TrailingSlash { has_payload: true, .. } => {
@@ -356,6 +367,10 @@ impl fmt::Display for AnomalyKind {
                 f.write_str("no header follows this member, so bytes in it may have been lost or added")
             }
             Self::EndMarkerMissing => f.write_str("archive ends after a member, without an end-of-archive marker"),
+            Self::UnmarkedEnd => f.write_str("this old tar program wrote no end-of-archive marker"),
+            Self::Leftovers(bytes) => {
+                write!(f, "{bytes} bytes after the end-of-archive marker repeat an earlier record")
+            }
             Self::EndMarkerShort => f.write_str("end-of-archive marker has one zero block instead of two"),
             Self::LoneZeroBlock => f.write_str(
                 "members follow a single zero block; GNU tar, bsdtar and Python stop there, other readers continue",
@@ -453,6 +468,9 @@ impl fmt::Display for AnomalyKind {
                 }
             }
             Self::LinkWithSize(size) => write!(f, "link, device or FIFO has a size of {size}; read without payload"),
+            Self::OldLinkWithSize(size) => {
+                write!(f, "hard link has a size of {size} and no payload, as in old archives")
+            }
             Self::DirectoryWithSize(size) => write!(f, "directory has a size of {size}; read without payload"),
             Self::TrailingSlash { kind: EntryKind::Directory, is_file_for_python: false, has_payload } => {
                 f.write_str("typeflag of a regular file, but the name ends in a slash; read as a directory")?;

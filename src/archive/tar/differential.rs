@@ -15,6 +15,9 @@ use veritar_core::{escaped, to_u64};
 use super::extension::ExtensionKind;
 use super::header::{BLOCK_BYTES, RawHeader};
 
+/// These readers misread the V7 format, in which a link never has a payload.
+pub(super) const V7_LINK_READERS: &str = "expect payload after a hard link of V7";
+
 /// How other readers see a part of the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Differential {

@@ -128,6 +128,18 @@ impl<'a> RawHeader<'a> {
         }
     }
 
+    /// Whether an old program may have written the header: it has no magic, or a time from 1971 to 2004.
+    pub(crate) fn may_be_old(self) -> bool {
+        const OLD_TIMES: std::ops::Range<i64> = 31_536_000..1_104_537_600;
+        self.dialect() == Dialect::V7 || self.mtime().is_ok_and(|time| OLD_TIMES.contains(&time.value))
+    }
+
+    /// Whether the header has the form of Coherent's tar. Other programs without a magic end the checksum with a NUL
+    /// and a space, or pad it with zeros.
+    pub(super) fn is_of_coherent(self) -> bool {
+        matches!(self.field::<148, 8>(), [b' ', .., b'0'..=b'7', b' ', 0]) && self.dialect() == Dialect::V7
+    }
+
     /// Whether the magic is that of ustar, but the version is not `00`.
     #[must_use]
     pub fn has_odd_version(self) -> bool {

@@ -8,7 +8,7 @@ use std::ops::Deref;
 use veritar_core::{Entry, EntryKind, Limits, Timestamp, to_u64};
 
 use super::anomaly::AnomalyKind;
-use super::differential::AlternateSize;
+use super::differential::{AlternateSize, V7_LINK_READERS};
 use super::extension::{Extensions, Overrides, TextOverride};
 use super::header::{Dialect, RawHeader};
 use super::misplaced::{self, MisplacedField};
@@ -84,6 +84,11 @@ pub(super) fn payload_layout(
                 let readers = "expect payload after a directory";
                 alternate = Some(AlternateSize { bytes: size, readers, is_known: false });
             }
+            0
+        }
+        EntryKind::Hardlink if size > 0 && overrides.size.is_none() && header.dialect() == Dialect::V7 => {
+            report(AnomalyKind::OldLinkWithSize(size));
+            alternate = Some(AlternateSize { bytes: size, readers: V7_LINK_READERS, is_known: false });
             0
         }
         EntryKind::Hardlink | EntryKind::Symlink | EntryKind::Character | EntryKind::Block | EntryKind::Fifo => {

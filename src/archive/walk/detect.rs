@@ -97,6 +97,12 @@ pub fn detect_non_tar(source: &mut dyn Source) -> io::Result<Option<(&'static Co
         return Ok(None);
     }
 
+    if has_cpio_header_before_tar(head) {
+        let message = "the file starts in the middle of a cpio archive, like a later volume; give the first volume \
+                       instead, or read this one with `veritar list --salvage`";
+        return Ok(Some((&code::SOURCE_UNRECOGNISED, message.to_owned())));
+    }
+
     let start = escaped(before_secret(head.get(..QUOTED_BYTES).unwrap_or(head)));
     let message = if head.len() < BLOCK_BYTES {
         format!("only {} bytes, starting with \"{start}\"; the smallest tar has {BLOCK_BYTES}", head.len())

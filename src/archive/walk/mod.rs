@@ -9,6 +9,7 @@ mod cpio_walk;
 mod damage;
 mod detect;
 mod file_walk;
+mod leftovers;
 mod pixz_index;
 mod sink;
 mod tar_walk;

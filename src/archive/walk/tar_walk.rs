@@ -11,6 +11,7 @@ use veritar_envelope::Format;
 use veritar_io::{CHUNK_BYTES, Source, prefetch};
 
 use super::damage::{DamageContext, DamagedFrame};
+use super::leftovers::{LOOKAHEAD_BYTES, MAX_RECORD_BYTES, RecentBytes};
 use super::sink::{MemberAction, Segment, Sink};
 use crate::tar::{
     Anomaly, AnomalyKind, BLOCK_BYTES, ByteCounts, Dumpdir, EndMarker, ExtensionKind, Frame, Member, Parser, RawHeader,
@@ -109,6 +110,8 @@ fn walk_with(
         dumpdir: None,
         pax_times: None,
         damage: DamageContext::default(),
+        recent: None,
+        archive_start: None,
     };
 
     let mut needed = BLOCK_BYTES;
@@ -140,6 +143,7 @@ fn walk_with(
                 walk.finish_member(&mut parser, sink);
                 source.skip(bytes as u64)?;
             }
+            Next::Trailer => walk.skip_leftovers(source, &mut parser, sink)?,
             Next::End => return Ok(summary(&parser, false)),
         }
         if walk.action == MemberAction::Stop {
@@ -156,6 +160,8 @@ enum Next {
     Payload(u64),
     /// The bytes around a damaged frame, which is then skipped.
     Examine { frame: DamagedFrame, bytes: usize },
+    /// The bytes after the end-of-archive marker.
+    Trailer,
     /// Nothing: the stream ended.
     End,
 }
@@ -178,6 +184,10 @@ struct Walk {
     /// The times from the pax header of the next member.
     pax_times: Option<veritar_core::OtherTimes>,
     damage: DamageContext,
+    /// It is set once the first header or the padding of a member suggests an old program.
+    recent: Option<RecentBytes>,
+    /// The offset of the first member of the current archive.
+    archive_start: Option<u64>,
 }
 
 impl Walk {
@@ -220,6 +230,7 @@ impl Walk {
                     };
                     parser.advance(bytes);
                     sink.segment(&Segment { offset, bytes, kind: "payload" });
+                    self.remember(rest, buffered);
                     consumed += buffered;
                 }
                 Step::Frame { frame: Frame::Hole(bytes), .. } => {
@@ -232,10 +243,15 @@ impl Walk {
                     }
                     let damaged = DamagedFrame::of(&frame, bytes);
                     sink.segment(&Segment { offset, bytes: bytes as u64, kind: segment_kind(&frame) });
+                    let is_marker = matches!(frame, Frame::EndMarker);
+                    self.remember(rest, bytes);
                     if let Some(frame) = damaged {
                         return (consumed, Next::Examine { frame, bytes });
                     }
                     consumed += bytes;
+                    if is_marker && parser.is_after_marker() {
+                        return (consumed, Next::Trailer);
+                    }
                 }
             }
             self.finish_member(parser, sink);
@@ -243,7 +259,33 @@ impl Walk {
         (consumed, Next::Peek(BLOCK_BYTES))
     }
 
+    /// Keeps the first `bytes` of `input`, if the archive may end with leftovers.
+    #[inline]
+    fn remember(&mut self, input: &[u8], bytes: usize) {
+        if let Some(recent) = &mut self.recent {
+            recent.push(input.get(..bytes).unwrap_or(input));
+        }
+    }
+
+    fn skip_leftovers(&mut self, source: &mut dyn Source, parser: &mut Parser, sink: &mut dyn Sink) -> io::Result<()> {
+        let offset = parser.offset();
+        if let (Some(start), Some(recent)) = (self.archive_start.take(), &mut self.recent)
+            && let Some(bytes) = recent.leftovers(offset - start, source.peek(LOOKAHEAD_BYTES)?)
+        {
+            parser.skip_leftovers(bytes);
+            sink.segment(&Segment { offset, bytes: source.skip(bytes as u64)?, kind: segment_kind(&Frame::Trailer) });
+        }
+        self.report_anomalies(parser, sink);
+        Ok(())
+    }
+
     fn begin_member(&mut self, member: &Member<'_>, sink: &mut dyn Sink) {
+        if self.archive_start.is_none() {
+            self.archive_start = Some(member.offset);
+            if member.header.may_be_old() {
+                self.recent.get_or_insert_default();
+            }
+        }
         if let Some(times) = self.pax_times.take().or_else(|| member.header.other_times()) {
             sink.other_times(times);
         }
@@ -319,23 +361,24 @@ impl Walk {
     ) -> io::Result<()> {
         let mut missing = bytes;
         if self.action == MemberAction::Skip && self.dumpdir.is_none() {
-            let skipped = source.skip(missing)?;
+            let kept = if self.recent.is_some() { MAX_RECORD_BYTES as u64 } else { 0 };
+            let skipped = source.skip(missing.saturating_sub(kept))?;
             parser.advance(skipped);
             missing -= skipped.min(missing);
-        } else {
-            while missing > 0 {
-                let at_most = usize::try_from(missing).unwrap_or(DATA_BYTES).min(DATA_BYTES);
-                let Some(chunk) = source.take(at_most)? else { break };
-                parser.advance(chunk.bytes.len() as u64);
-                missing -= (chunk.bytes.len() as u64).min(missing);
-                if let Some((_, dumpdir)) = &mut self.dumpdir {
-                    dumpdir.feed(&chunk.bytes);
-                    sink.directory_listing(&chunk.bytes);
-                }
-                if self.action == MemberAction::Read && sink.data(&chunk).is_break() {
-                    self.action = MemberAction::Stop;
-                    return Ok(());
-                }
+        }
+        while missing > 0 {
+            let at_most = usize::try_from(missing).unwrap_or(DATA_BYTES).min(DATA_BYTES);
+            let Some(chunk) = source.take(at_most)? else { break };
+            parser.advance(chunk.bytes.len() as u64);
+            missing -= (chunk.bytes.len() as u64).min(missing);
+            self.remember(&chunk.bytes, chunk.bytes.len());
+            if let Some((_, dumpdir)) = &mut self.dumpdir {
+                dumpdir.feed(&chunk.bytes);
+                sink.directory_listing(&chunk.bytes);
+            }
+            if self.action == MemberAction::Read && sink.data(&chunk).is_break() {
+                self.action = MemberAction::Stop;
+                return Ok(());
             }
         }
         if missing > 0 {
@@ -347,9 +390,12 @@ impl Walk {
         Ok(())
     }
 
-    fn report_anomalies(&self, parser: &mut Parser, sink: &mut dyn Sink) {
+    fn report_anomalies(&mut self, parser: &mut Parser, sink: &mut dyn Sink) {
         if parser.has_anomalies() {
             for anomaly in parser.drain_anomalies() {
+                if anomaly.kind == AnomalyKind::NonZeroPadding {
+                    self.recent.get_or_insert_default();
+                }
                 self.report(anomaly, sink);
             }
         }
@@ -431,6 +477,8 @@ fn concerns_member(kind: &AnomalyKind) -> bool {
         AnomalyKind::InvalidHeader { .. }
         | AnomalyKind::NextVolume(0)
         | AnomalyKind::EndMarkerMissing
+        | AnomalyKind::UnmarkedEnd
+        | AnomalyKind::Leftovers(_)
         | AnomalyKind::EndMarkerShort
         | AnomalyKind::LoneZeroBlock
         | AnomalyKind::SecondArchive

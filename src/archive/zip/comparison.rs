@@ -5,7 +5,7 @@ use std::ops::Range;
 use veritar_core::code::{self, Code};
 use veritar_core::{Depth, Finding, Location, escaped_short, to_u64};
 
-use super::records::{CentralEntry, Common, Sums};
+use super::records::{CentralEntry, Common, Sums, WRAP};
 
 /// unzip skips a member whose central entry needs a later version of the format than this one, which is 4.6.
 const MAX_COMMON_VERSION: u8 = 46;
@@ -33,6 +33,9 @@ pub(crate) struct ReadMembers {
     /// The number of bytes before the archive that the first entry implies. Only the end record states it.
     assumed_prefix: Option<u64>,
     unmatched: Vec<CentralEntry>,
+    /// The index after the member that the last entry has listed.
+    next_index: usize,
+    has_wrapped_offsets: bool,
 }
 
 impl ReadMembers {
@@ -53,6 +56,10 @@ impl ReadMembers {
         self.members.first().map(|member| member.range.start)
     }
 
+    pub(crate) fn has_wrapped_offsets(&self) -> bool {
+        self.has_wrapped_offsets
+    }
+
     /// Returns the stored name of a member, and that in UTF-8.
     fn names_of(&self, member: &ReadMember) -> (&[u8], Option<&[u8]>) {
         let [stored, unicode] = member.name_bytes.map(usize::from);
@@ -71,12 +78,17 @@ impl ReadMembers {
     pub(crate) fn add_entry(&mut self, entry: CentralEntry) -> u64 {
         let implied_prefix = self.first_offset().unwrap_or(0).saturating_sub(entry.offset);
         let offset = entry.offset.saturating_add(*self.assumed_prefix.get_or_insert(implied_prefix));
+        let next_offset = self.members.get(self.next_index).map(|next| next.range.start);
+        let unwrapped = next_offset.filter(|next| *next >= WRAP && *next % WRAP == offset);
+        self.has_wrapped_offsets |= unwrapped.is_some();
+        let offset = unwrapped.unwrap_or(offset);
         if let Some((index, member)) = self.at(offset)
             && member.range.start == offset
             && first_difference(member, self.names_of(member), &entry).is_none()
             && let Some(is_listed @ false) = self.is_listed.get_mut(index)
         {
             *is_listed = true;
+            self.next_index = index.saturating_add(1);
             return 0;
         }
         let bytes = entry.common.held_bytes();

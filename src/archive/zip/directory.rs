@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use veritar_core::{to_u64, to_usize};
 
-use super::records::{CentralEntry, End, Record};
+use super::records::{CentralEntry, End, Record, WRAP};
 
 /// Programs search this many bytes at the end of a file for the end record. It fits even with the longest comment.
 pub(crate) const MAX_END_BYTES: usize = Record::End.fixed_bytes() + 0xFFFF;
@@ -41,9 +41,12 @@ impl Directory {
         let (mut rest, prefix_bytes) = locate(file)?;
         let mut entries = Vec::new();
         let mut allowed_bytes = max_bytes;
-        while !rest.is_empty() {
+        let has_wrapped_offsets = prefix_bytes >= WRAP && prefix_bytes.is_multiple_of(WRAP);
+        while !rest.is_empty() && Record::of(file.get(rest.clone())?) != Some(Record::Signature) {
             let record = Record::CentralEntry.at_start_of(file.get(rest.clone())?)?;
-            let offset = CentralEntry::parse(record).offset.checked_add(prefix_bytes)?;
+            let stated = CentralEntry::parse(record).offset;
+            let offset =
+                if has_wrapped_offsets { unwrapped(file, stated)? } else { stated.checked_add(prefix_bytes)? };
             allowed_bytes = allowed_bytes.checked_sub(to_u64(size_of::<EntryPlace>()))?;
             entries.push(EntryPlace { offset, from_end: file.len().saturating_sub(rest.start) });
             rest.start = rest.start.saturating_add(record.len());
@@ -66,6 +69,12 @@ impl Directory {
     pub(crate) fn at(&self, offset: u64) -> Option<&EntryPlace> {
         self.starting_from(offset).first().filter(|entry| entry.offset == offset)
     }
+}
+
+/// Returns the first offset of a local header that equals `offset` modulo 4 GiB.
+fn unwrapped(file: &[u8], offset: u64) -> Option<u64> {
+    let is_header = |offset: &u64| file.get(to_usize(*offset)..).and_then(Record::of) == Some(Record::LocalHeader);
+    (offset..to_u64(file.len())).step_by(to_usize(WRAP)).find(is_header)
 }
 
 /// Returns the position of the central directory, and the number of bytes that were put before the archive after it had

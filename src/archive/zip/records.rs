@@ -9,6 +9,12 @@ use super::metadata::{ExtraFields, Stamp};
 const SEE_ZIP64: u64 = 0xFFFF_FFFF;
 const ZIP64_FIELD: u16 = 0x0001;
 
+/// Programs without zip64 store sizes and offsets modulo this number. Such a value is called *wrapped*.
+pub(crate) const WRAP: u64 = 1 << 32;
+
+/// This precedes the first member if the archive was to be split, but fitted into one part.
+pub(crate) const SINGLE_PART: &[u8] = b"PK00";
+
 const ENCRYPTED_FLAG: u16 = 1;
 const DESCRIPTOR_FLAG: u16 = 1 << 3;
 
@@ -17,6 +23,8 @@ const DESCRIPTOR_FLAG: u16 = 1 << 3;
 pub(crate) enum Record {
     LocalHeader,
     CentralEntry,
+    /// The digital signature at the end of the central directory, which is not checked.
+    Signature,
     End64,
     Locator64,
     End,
@@ -31,6 +39,7 @@ impl Record {
         match bytes {
             [b'P', b'K', 3, 4, ..] => Some(Self::LocalHeader),
             [b'P', b'K', 1, 2, ..] => Some(Self::CentralEntry),
+            [b'P', b'K', 5, 5, ..] => Some(Self::Signature),
             [b'P', b'K', 6, 6, ..] => Some(Self::End64),
             [b'P', b'K', 6, 7, ..] => Some(Self::Locator64),
             [b'P', b'K', 5, 6, ..] => Some(Self::End),
@@ -43,6 +52,7 @@ impl Record {
         match self {
             Self::LocalHeader => 30,
             Self::CentralEntry => 46,
+            Self::Signature => 6,
             Self::End64 => 56,
             Self::Locator64 => 20,
             Self::End => 22,
@@ -57,6 +67,7 @@ impl Record {
             Self::CentralEntry => length(28).saturating_add(length(30)).saturating_add(length(32)),
             // The stated size excludes the first 12 bytes. No program adds more to this record than to any other.
             Self::End64 => to_usize(le_u64(fixed, 4).saturating_sub(44).min(u16::MAX.into())),
+            Self::Signature => length(4),
             Self::Locator64 => 0,
             Self::End => length(20),
         };
@@ -71,6 +82,7 @@ impl Record {
 
 /// Whether `head` begins a zip archive, which may be empty.
 pub(crate) fn is_zip_start(head: &[u8]) -> bool {
+    let head = head.strip_prefix(SINGLE_PART).unwrap_or(head);
     let has_signature = matches!(Record::of(head), Some(Record::LocalHeader | Record::End));
     // Text can begin with a signature, but it lacks the small numbers that follow in a real record.
     has_signature && head.iter().take(Record::End.fixed_bytes()).any(|byte| *byte == 0)
@@ -90,6 +102,12 @@ pub(crate) struct Sums {
     pub(crate) crc: u32,
     pub(crate) compressed_bytes: u64,
     pub(crate) bytes: u64,
+}
+
+impl Sums {
+    pub(crate) fn wrapped(self) -> Self {
+        Self { compressed_bytes: self.compressed_bytes % WRAP, bytes: self.bytes % WRAP, ..self }
+    }
 }
 
 /// The fields that a local header and a central entry have in common.
@@ -147,6 +165,7 @@ pub(crate) struct LocalHeader {
     pub(crate) common: Common,
     /// It is `None` if the sums follow the data, in a descriptor.
     pub(crate) sums: Option<Sums>,
+    pub(crate) flags: u16,
     pub(crate) is_zip64: bool,
     /// Whether an extra field reaches beyond the header. unzip and bsdtar report such a member as damaged.
     pub(crate) has_malformed_field: bool,
@@ -166,6 +185,7 @@ impl LocalHeader {
         Self {
             common: Common::parse(record.get(4..).unwrap_or_default(), name, extra),
             sums: (!has_descriptor).then_some(Sums { crc: le_u32(record, 14), compressed_bytes, bytes }),
+            flags: le_u16(record, 6),
             is_zip64: zip64.is_some(),
             has_malformed_field: extra.is_malformed(),
         }

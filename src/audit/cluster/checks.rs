@@ -471,12 +471,9 @@ impl<'a> SetChecks<'a> {
     }
 
     fn report_interlock(&mut self) {
-        let newest_config = |part| self.record(part)?.facts.as_ref()?.interlock_configs.as_ref()?.last();
-        if let Some(name) = self.parts.iter().find_map(newest_config) {
-            self.add(
-                &code::AUDIT_INTERLOCK,
-                format!("{}: {}", code::AUDIT_INTERLOCK.title, escaped_short(name.as_bytes())),
-            );
+        let configs = |part| self.record(part)?.facts.as_ref()?.interlock_configs.as_ref();
+        if let Some(names) = self.parts.iter().find_map(configs).filter(|names| !names.is_empty()) {
+            self.add(&code::AUDIT_INTERLOCK, format!("{}: {}", code::AUDIT_INTERLOCK.title, names.join(", ")));
         }
     }
 

@@ -18,7 +18,7 @@ use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage}
 use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
 use crate::record::AuditedArchive as _;
-use crate::registry_origin::is_undated_storage;
+use crate::registry_origin::{is_storage, is_undated_storage};
 
 /// The maximum number of images that a message names.
 const MAX_NAMED: usize = 3;
@@ -275,5 +275,6 @@ fn describe(blobs: &[ListedBlob<'_>]) -> String {
 }
 
 fn name(record: &ArchiveRecord) -> String {
-    escaped_short(record.file_name().as_bytes())
+    let name = if is_storage(record) { &record.source } else { record.file_name() };
+    escaped_short(name.as_bytes())
 }

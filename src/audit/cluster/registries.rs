@@ -72,8 +72,7 @@ pub(crate) fn join_images(clusters: &mut Vec<Cluster>, records: &[ArchiveRecord]
         let Some(images) = newest(&clusters[position], PartKind::Images).filter(|_| has_only_images) else { continue };
         // A registry that has moved to a bucket still has the archives of its old volume.
         let is_wanted_by = |cluster: &Cluster| {
-            let mut own = cluster.records(records).filter(|record| record.part() == Some(PartKind::Images));
-            own.all(|own| is_storage(images) && !is_storage(own))
+            is_storage(images) || cluster.records(records).all(|record| record.part() != Some(PartKind::Images))
         };
         let is_owner = |other: &usize| {
             let metadata = newest(&clusters[*other], PartKind::Dtr).filter(|_| is_wanted_by(&clusters[*other]));

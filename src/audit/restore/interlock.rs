@@ -31,7 +31,9 @@ pub(super) fn save(set: ClusterRestore<'_>) -> Vec<String> {
     let mut commands = vec![FIND_CONFIG.to_owned()];
     match set.interlock_configs() {
         Some([]) => return Vec::new(),
-        Some([.., newest]) => commands.push(format!(r#"test -n "$config" || config={}"#, shell_quoted(newest))),
+        Some([.., newest]) => {
+            commands.push(format!(r#"test -n "$config" || test -s ~/{FILE} || config={}"#, shell_quoted(newest)))
+        }
         None => {}
     }
     let print = r#"docker config inspect --format '{{printf "%s" .Spec.Data}}' "$config""#;

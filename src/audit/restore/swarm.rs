@@ -131,7 +131,11 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
         init += &format!(" --listen-addr {}", shell_quoted(address));
     }
     for (capture, option) in NETWORK_SETTINGS {
-        init.extend(archive.captured(capture).map(|value| format!(" {option} {}", shell_quoted(value))));
+        // Only the manager that created the Swarm has all settings in that file.
+        let in_log = || archive.facts.as_ref()?.swarm_network.get(option).map(String::as_str);
+        init.extend(
+            archive.captured(capture).or_else(in_log).map(|value| format!(" {option} {}", shell_quoted(value))),
+        );
     }
     // The output is discarded because it contains a join token.
     init += " > /dev/null";

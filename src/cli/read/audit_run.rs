@@ -77,8 +77,11 @@ impl AuditRun {
         let has_catalog = results.is_some_and(|results| results.catalog().is_some()) && options.read.hashes.sha256;
         let settings = read_settings(&typed.keys, &inside, &[]);
         let overview = has_catalog.then(|| OverviewSettings::new(&options, &settings)).flatten();
-        let survey =
-            SurveyRequest { wants_overview: overview.is_some(), wants_interlock: true, ..SurveyRequest::default() };
+        let survey = SurveyRequest {
+            wants_overview: overview.is_some(),
+            wants_swarm_settings: true,
+            ..SurveyRequest::default()
+        };
         let batch = Batch { archives, records, checksums, exclusions, inside, options, survey, secrets };
         Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
     }

@@ -4,6 +4,8 @@
 //! With `--inside`, the archive of interest is nested in one or more outer archives. The findings about each of them go
 //! to standard error, outermost first.
 
+use std::collections::HashMap;
+
 use veritar_archive::Sink;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, SecretProvider, escaped, escaped_message};
@@ -199,15 +201,23 @@ pub(crate) fn message_prefix(outcome: &ReadOutcome, count: ArchiveCount) -> Stri
 }
 
 pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, prefix: &str) {
-    let mut has_reported_increment = false;
+    let mut printed: Vec<(&Finding, usize)> = Vec::new();
+    let mut positions = HashMap::new();
     for finding in findings {
-        // Each directory of an incremental archive has this warning.
-        let is_increment = finding.code == &code::TAR_INCREMENTAL && finding.severity == Severity::Warning;
-        if is_increment && std::mem::replace(&mut has_reported_increment, true) {
-            continue;
+        // A habit of the writer shows in many members, and is printed once. Damage is printed with each offset.
+        let is_damage = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+        let message = (finding.code != &code::TAR_INCREMENTAL).then_some(&finding.message);
+        let position = *positions.entry((finding.code.id, finding.severity.as_str(), message)).or_insert(printed.len());
+        match printed.get_mut(position) {
+            Some((_, count)) if !is_damage => *count += usize::from(message.is_some()),
+            _ => printed.push((finding, 1)),
         }
+    }
+
+    for (finding, count) in printed {
+        let others = if count > 1 { " and elsewhere" } else { "" };
         let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
-        let message = format!("{prefix}{}{offset}: {}", finding.code.id, escaped_message(&finding.message));
+        let message = format!("{prefix}{}{offset}{others}: {}", finding.code.id, escaped_message(&finding.message));
         let message = escape_workflow_commands(message);
         match finding.severity {
             Severity::Error if finding.code.on_error == OnError::Inconclusive => {

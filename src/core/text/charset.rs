@@ -1,7 +1,7 @@
-//! Decodes file names in legacy character sets, and guesses which character set an archive uses.
+//! Decodes file names and texts in legacy character sets, and guesses which character set an archive uses.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, ISO_2022_JP, X_USER_DEFINED};
+use encoding_rs::{CoderResult, Decoder, Encoding, ISO_2022_JP, X_USER_DEFINED};
 
 use super::code_pages::CODE_PAGES;
 use crate::Entry;
@@ -59,6 +59,16 @@ impl Charset {
         }
     }
 
+    /// Returns a decoder for the content of one file.
+    pub fn content_decoder(self) -> ContentDecoder {
+        ContentDecoder(match self.table {
+            Table::Standard(encoding) => ContentTable::Standard(Box::new(encoding.new_decoder_without_bom_handling())),
+            Table::CodePage(_, upper_half) => {
+                ContentTable::CodePage(('\0'..='\x7F').chain(upper_half.chars()).collect())
+            }
+        })
+    }
+
     /// Decodes a name. Returns `None` if it is invalid in this character set, or if it is already UTF-8.
     ///
     /// A name that is already UTF-8 must not be converted. Such names occur even in archives from a system with another
@@ -79,6 +89,46 @@ impl Charset {
                     None => Some(char::from(*byte)),
                 };
                 name.iter().map(character).collect()
+            }
+        }
+    }
+}
+
+/// Converts a stream to UTF-8, with the replacement character for invalid bytes.
+pub struct ContentDecoder(ContentTable);
+
+enum ContentTable {
+    Standard(Box<Decoder>),
+    /// The character of each byte.
+    CodePage(Vec<char>),
+}
+
+impl ContentDecoder {
+    /// Returns the decoder for a text that begins with the byte order mark of UTF-8 or UTF-16.
+    pub fn for_byte_order_mark(head: &[u8]) -> Option<Self> {
+        let (encoding, _) = Encoding::for_bom(head)?;
+        Some(Self(ContentTable::Standard(Box::new(encoding.new_decoder_with_bom_removal()))))
+    }
+
+    /// Decodes the next bytes, and passes their text to `receive` in pieces.
+    pub fn update(&mut self, mut bytes: &[u8], receive: &mut dyn FnMut(&[u8])) {
+        const PIECE_BYTES: usize = 16 << 10;
+
+        match &mut self.0 {
+            ContentTable::Standard(decoder) => loop {
+                let mut text = [0; PIECE_BYTES];
+                let (result, read, written, _) = decoder.decode_to_utf8(bytes, &mut text, false);
+                receive(text.get(..written).unwrap_or_default());
+                bytes = bytes.get(read..).unwrap_or_default();
+                if result == CoderResult::InputEmpty {
+                    return;
+                }
+            },
+            ContentTable::CodePage(characters) => {
+                for piece in bytes.chunks(PIECE_BYTES) {
+                    let text: String = piece.iter().filter_map(|byte| characters.get(usize::from(*byte))).collect();
+                    receive(text.as_bytes());
+                }
             }
         }
     }

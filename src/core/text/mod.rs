@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quick};
 
-pub use charset::{Charset, CharsetGuesser};
+pub use charset::{Charset, CharsetGuesser, ContentDecoder};
 pub use decode::{TextDecoder, TextReader, decode_text, decode_utf8};
 pub use unescape::{read_escape, unescaped};
 

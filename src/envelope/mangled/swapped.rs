@@ -15,7 +15,8 @@ pub(crate) fn swapped_pairs(bytes: &[u8]) -> Vec<u8> {
 fn swapped_format(head: &[u8], is_header: IsHeader<'_>) -> Option<&'static str> {
     let swapped = swapped_pairs(head.get(..BLOCK_BYTES).unwrap_or(head));
     // The magic of compress has only two bytes, which other data can have by chance.
-    archive_format(&swapped, is_header).filter(|format| *format != "compress")
+    let with_magic = archive_format(&swapped, is_header).filter(|format| *format != "compress");
+    with_magic.or_else(|| (is_header(&swapped) && !is_header(head)).then_some("archive"))
 }
 
 /// Whether `head` starts a layer or an archive after its bytes are swapped back.

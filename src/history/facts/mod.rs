@@ -7,7 +7,7 @@ mod listing;
 mod packaging;
 mod signs;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,9 @@ pub struct Facts {
     /// The names of the configs of Interlock, oldest first, if an audit has read the objects of a Swarm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interlock_configs: Option<Vec<String>>,
+    /// The settings of that Swarm's overlay networks that are not the default, by their option of `docker swarm init`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub swarm_network: BTreeMap<String, String>,
 }
 
 /// The Swarm configs with the settings of Interlock have this name, and a number after it.

@@ -35,7 +35,7 @@ pub use node::{NodeFiles, NodeReport, check_node};
 pub use nodes::check_nodes;
 pub(crate) use snapshot::KIND as RAFT_SNAPSHOT;
 pub use snapshot::RaftSnapshot;
-pub use store::{SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore};
+pub use store::{SwarmNetwork, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore};
 pub use unlock::{UnlockError, unlock_key_file};
 pub use unlock_key::UnlockKey;
 pub(crate) use wal_file::KIND as RAFT_LOG;

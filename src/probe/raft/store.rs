@@ -91,6 +91,30 @@ pub struct SwarmObject {
 /// The objects of a Swarm by kind and ID.
 pub type SwarmObjects = BTreeMap<(SwarmObjectKind, String), SwarmObject>;
 
+/// The settings of overlay networks, which are fixed when a Swarm is created. A number is 0 if it is not set.
+#[derive(Debug, Clone, Default)]
+pub struct SwarmNetwork {
+    /// The ranges of addresses.
+    pub pools: Vec<String>,
+    /// The length of the prefix of each network.
+    pub subnet_size: u64,
+    /// The UDP port of their traffic.
+    pub port: u64,
+}
+
+impl SwarmNetwork {
+    /// Reads SwarmKit's `Cluster`.
+    fn parse(cluster: &[u8]) -> Result<Self, Malformed> {
+        let (mut fields, mut pools) = (ProtobufFields(cluster), Vec::new());
+        while let Some(field) = fields.next()? {
+            if let (11, FieldValue::Bytes(pool)) = field {
+                pools.push(String::from_utf8_lossy(pool).into_owned());
+            }
+        }
+        Ok(Self { pools, subnet_size: number_field(cluster, 12)?, port: number_field(cluster, 13)? })
+    }
+}
+
 /// A change to one object. `object` is its new state, or `None` if it was removed.
 struct ObjectChange {
     key: (SwarmObjectKind, String),
@@ -108,6 +132,7 @@ pub struct SwarmStore {
     commit: u64,
     /// Index of the last entry, or of a later snapshot.
     last_index: u64,
+    network: SwarmNetwork,
 }
 
 impl SwarmStore {
@@ -122,6 +147,7 @@ impl SwarmStore {
             changes: BTreeMap::new(),
             commit: 0,
             last_index: 0,
+            network: SwarmNetwork::default(),
         })
     }
 
@@ -139,7 +165,9 @@ impl SwarmStore {
         self.snapshot_index = number_field(metadata, 2).map_err(damaged)?;
         self.last_index = self.snapshot_index;
         let snapshot = self.decrypt(record).ok_or("the snapshot cannot be decrypted")?;
-        let mut fields = ProtobufFields(bytes_field(&snapshot, 3).map_err(damaged)?);
+        let store = bytes_field(&snapshot, 3).map_err(damaged)?;
+        self.network = bytes_field(store, 5).and_then(SwarmNetwork::parse).unwrap_or_default();
+        let mut fields = ProtobufFields(store);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_snapshot_field(field), value) {
                 let (id, object) = parse_object(kind, object).map_err(damaged)?;
@@ -166,6 +194,11 @@ impl SwarmStore {
             (FileEnd::Damaged, None) => Err("the log is damaged".to_owned()),
             _ => Ok(()),
         }
+    }
+
+    /// Returns the settings of overlay networks.
+    pub fn network(&self) -> &SwarmNetwork {
+        &self.network
     }
 
     /// Applies all committed changes and returns the objects, except the internal ones that Docker does not list.
@@ -213,6 +246,9 @@ impl SwarmStore {
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (2, FieldValue::Bytes(action)) = (field, value) {
                 changes.extend(parse_action(action).map_err(damaged)?);
+                if let Ok(cluster @ [_, ..]) = bytes_field(action, 6) {
+                    self.network = SwarmNetwork::parse(cluster).unwrap_or_default();
+                }
             }
         }
         self.changes.insert(index, changes);

@@ -16,6 +16,7 @@ use super::cutoff::Cutoff;
 use super::end_marker::EndMarker;
 use super::generated::GeneratedValues;
 use super::lines::text_after;
+use super::old_writers::{is_comment_of_old_pg_dump, is_old_mysqldump};
 use super::quoted;
 use super::statements::DumpPart;
 use super::syntax::SyntaxCheck;
@@ -247,6 +248,9 @@ impl DumpContents {
             b"PostgreSQL database cluster dump" => self.expect_marker(EndMarker::Cluster, offset),
             b"PostgreSQL database dump complete" => self.add_marker(EndMarker::Database, offset),
             b"PostgreSQL database cluster dump complete" => self.add_marker(EndMarker::Cluster, offset),
+            _ if is_comment_of_old_pg_dump(text) && self.server_version.is_none() => {
+                (self.missing_markers, self.expects_marker, self.restarted_at) = (Vec::new(), false, None);
+            }
             _ => {
                 if let Some(version) = text.strip_prefix(b"Dumped from database version ") {
                     set_once(&mut self.server_version, first_word(version));
@@ -347,6 +351,7 @@ impl DumpContents {
     fn add_mysql_comment(&mut self, text: &[u8], offset: u64) {
         // The programs state their version here. Other words are a comment by someone else.
         let version = text.strip_prefix(b"MySQL dump ").or_else(|| text.strip_prefix(b"MariaDB dump "));
+        let version = version.filter(|version| !is_old_mysqldump(version));
         if version.is_some_and(|version| !version.first().is_some_and(u8::is_ascii_alphabetic)) {
             self.expect_marker(EndMarker::Mysql, offset);
         } else if text.starts_with(b"Dump created by MySQL pump utility") {

@@ -26,6 +26,7 @@ mod generated;
 mod lines;
 mod message_finder;
 mod outline;
+mod old_writers;
 mod overwritten;
 mod plain_rows;
 mod script;

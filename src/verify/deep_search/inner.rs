@@ -42,6 +42,7 @@ fn read(archive: Archive, mut search: DeepSearch) -> Result<DeepResults, Error> 
     options.trust.certificates = Default::default();
     let reader = ArchiveReader::open_to_restore(archive, &options, &mut shared.secrets.clone(), None)?;
     search.is_single_file = reader.is_single_file() || reader.has_unknown_content();
+    search.is_document &= !search.is_single_file;
 
     let (outcome, search) = reader.walk(search)?.settle().into_parts();
     let mut results = search.map(DeepSearch::finish).unwrap_or_default();

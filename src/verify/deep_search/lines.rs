@@ -52,6 +52,10 @@ impl LineSearch {
         }
     }
 
+    pub(super) fn has_match(&self) -> bool {
+        self.found.is_some()
+    }
+
     pub(super) fn finish(mut self, expression: &Regex) -> Option<MatchingLine> {
         if self.found.is_none() && !self.unfinished.is_empty() {
             self.end_line(expression);

@@ -1,9 +1,12 @@
 //! Searches the members of an archive by their content or digest, and in inner archives.
 
+mod document;
 mod inner;
 mod lines;
 mod query;
+mod text;
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,8 +21,9 @@ use veritar_io::{Chunk, zeros};
 use crate::compare::members::ComparedMember;
 use crate::digest::{DigestHasher, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher};
 use crate::options::ReadOptions;
+use document::PartSearch;
 use inner::InnerSearch;
-use lines::LineSearch;
+use text::TextSearch;
 
 pub use lines::MatchingLine;
 pub use query::{MemberBounds, Query, WantedDigest};
@@ -57,6 +61,12 @@ pub struct DeepResults {
     pub newest: Option<i64>,
     /// The number of inner archives and compressed members that the query did not ask to open.
     pub unopened: u64,
+    /// The number of documents whose text cannot be searched, such as PDF files.
+    pub unsearchable: u64,
+    /// The paths of the hits that a later member without a match replaces.
+    pub replaced: BTreeSet<Vec<u8>>,
+    /// The first match in the text, if the searched archive is a document.
+    document_line: Option<MatchingLine>,
     /// The first members that could not be searched completely, each with the reason.
     pub gaps: Vec<String>,
     /// The number of all such members.
@@ -89,6 +99,9 @@ pub struct DeepSearch {
     /// Whether the only member is the decompressed content of `outer_path`, and whether that name matches.
     is_single_file: bool,
     does_outer_name_match: bool,
+    /// Whether `outer_path` is an office document. Its XML parts are then searched as its own text.
+    is_document: bool,
+    part: Option<Box<PartSearch>>,
     current: Option<Current>,
     /// The start of the current member.
     held: Vec<u8>,
@@ -101,7 +114,7 @@ struct Current {
     member: ComparedMember<'static>,
     does_name_match: bool,
     bytes: u64,
-    lines: LineSearch,
+    text: TextSearch,
     hasher: Option<Box<DigestHasher>>,
     legacy: Option<LegacyMemberHasher>,
     is_classified: bool,
@@ -109,7 +122,7 @@ struct Current {
 }
 
 impl DeepSearch {
-    /// Creates the sink for one archive. `secrets` open its inner archives, and `charset` decodes its names.
+    /// Creates the sink for one archive. `secrets` open its inner archives, and `charset` decodes names and text.
     pub fn new(query: Arc<Query>, charset: Option<Charset>, options: &ReadOptions, secrets: KnownSecrets) -> Self {
         Self::sharing(Arc::new(Shared {
             query,
@@ -127,6 +140,8 @@ impl DeepSearch {
             depth: 0,
             is_single_file: false,
             does_outer_name_match: false,
+            is_document: false,
+            part: None,
             current: None,
             held: Vec::new(),
             positions: Default::default(),
@@ -171,6 +186,7 @@ impl DeepSearch {
     fn add_hit(&mut self, hit: Hit) {
         self.results.bytes += MEMBER_BYTES + to_u64(2 * hit.member.path.len() + hit.member.target.len());
         if self.results.bytes <= self.shared.options.limits.compared_bytes {
+            self.results.replaced.remove(&*hit.member.path);
             self.positions.insert(hit.member.path.to_vec(), self.results.hits.len());
             self.results.hits.push(hit);
         }
@@ -194,12 +210,19 @@ impl DeepSearch {
     fn open_inner(&mut self, current: &mut Current) {
         current.is_classified = true;
         let path = &*current.member.path;
-        let kind = classify(FileName::new(path), &self.held[..self.held.len().min(START_BYTES)], ContentOrigin::Member);
+        let head = &self.held[..self.held.len().min(START_BYTES)];
+        let kind = classify(FileName::new(path), head, ContentOrigin::Member);
         let is_wrapped = matches!(
             kind,
             ContentKind::Layer | ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::Unsupported
         );
-        if !is_wrapped {
+        // Documents and packages are zip files too. Their members are only of interest for their text.
+        let wants_text = self.shared.query.content.is_some();
+        if !(is_wrapped || (wants_text && document::is_zip(head))) {
+            return;
+        }
+        let is_document = wants_text && kind != ContentKind::Tar && document::is_document(path, head);
+        if is_document && !current.does_name_match {
             return;
         }
         if !self.shared.query.is_nested {
@@ -211,6 +234,7 @@ impl DeepSearch {
                 outer_path: path.to_vec(),
                 depth: self.depth + 1,
                 does_outer_name_match: current.does_name_match,
+                is_document,
                 ..Self::sharing(Arc::clone(&self.shared))
             };
             match InnerSearch::start(search) {
@@ -229,18 +253,16 @@ impl DeepSearch {
             self.results.bytes += inner.bytes;
         }
         inner.hits.into_iter().for_each(|hit| self.add_hit(hit));
+        self.results.replaced.append(&mut inner.replaced);
+        self.results.unsearchable += inner.unsearchable;
         self.results.gap_count += inner.gap_count;
         self.results.gaps.extend(inner.gaps);
         self.results.gaps.truncate(MAX_DESCRIBED_GAPS);
     }
 
-    fn conclude(&self, current: Current, is_complete: bool) -> Option<Hit> {
-        let Current { member, bytes, lines, hasher, legacy, .. } = current;
+    fn conclude(&self, current: Current, line: Option<MatchingLine>, is_complete: bool) -> Option<Hit> {
+        let Current { member, bytes, hasher, legacy, .. } = current;
         let query = &self.shared.query;
-        let line = match &query.content {
-            Some(expression) => Some(lines.finish(expression)?),
-            None => None,
-        };
         let hash_held = || {
             let mut hasher = DigestHasher::new(HashAlgorithms::SHA256);
             hasher.update(&self.held);
@@ -271,12 +293,22 @@ impl Sink for DeepSearch {
             return MemberAction::Stop;
         }
         let path = normalized(entry.path);
+        if self.is_document && path.ends_with(b".xml") {
+            self.part = self.results.document_line.is_none().then(Box::default);
+            return MemberAction::Read;
+        }
         // Decompressed content has no metadata of its own, so that of its compressed member counts.
         let bounds = &self.shared.query.bounds;
         let is_in_bounds =
             !bounds.is_set() || if self.is_single_file { self.does_outer_name_match } else { bounds.admit(entry) };
-        let does_name_match = is_in_bounds && self.does_name_match(&path);
+        let does_name_match = match self.is_document {
+            true => !document::is_structure(&path),
+            false => is_in_bounds && self.does_name_match(&path),
+        };
         let member = ComparedMember { path: self.full_path(&path).into(), ..ComparedMember::of(entry, None) };
+        if self.positions.contains_key(&*member.path) {
+            self.results.replaced.insert(member.path.to_vec());
+        }
         if !entry.kind.is_file() {
             if does_name_match {
                 self.add_other(member);
@@ -296,7 +328,7 @@ impl Sink for DeepSearch {
             member,
             does_name_match,
             bytes: 0,
-            lines: LineSearch::default(),
+            text: TextSearch::new(self.shared.charset),
             hasher,
             legacy,
             is_classified: false,
@@ -308,13 +340,16 @@ impl Sink for DeepSearch {
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
         let bytes = &chunk.bytes;
         self.charge(to_u64(bytes.len()))?;
+        if let (Some(part), Some(expression)) = (&mut self.part, &self.shared.query.content) {
+            part.update(expression, bytes);
+        }
         let Some(mut current) = self.current.take() else { return ControlFlow::Continue(()) };
         current.bytes += to_u64(bytes.len());
         current.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
         current.legacy.iter_mut().for_each(|legacy| legacy.data(bytes));
         let expression = self.shared.query.content.as_ref().filter(|_| current.does_name_match);
         if let Some(expression) = expression {
-            current.lines.update(expression, bytes);
+            current.text.update(expression, bytes);
         }
 
         let may_be_hashed =
@@ -346,19 +381,36 @@ impl Sink for DeepSearch {
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        if let (Some(part), Some(expression)) = (self.part.take(), &self.shared.query.content) {
+            self.results.unsearchable = self.results.unsearchable.max(part.is_unreadable().into());
+            self.results.document_line = part.finish(expression);
+        }
         let Some(mut current) = self.current.take() else { return ControlFlow::Continue(()) };
         if !current.is_classified {
             self.open_inner(&mut current);
         }
-        let inner = current.inner.take().map(InnerSearch::finish);
         // The text in an inner archive belongs to its members.
-        let is_candidate = current.does_name_match && (inner.is_none() || self.shared.query.content.is_none());
-        match inner {
-            Some(Ok(results)) => self.add_inner(results, &current.member),
-            Some(Err(reason)) => self.results.add_gap(&current.member.path, &reason),
-            None => {}
+        let line = match current.inner.take().map(InnerSearch::finish) {
+            Some(Ok(mut results)) => {
+                let line = results.document_line.take();
+                self.add_inner(results, &current.member);
+                line
+            }
+            Some(Err(reason)) => {
+                self.results.add_gap(&current.member.path, &reason);
+                None
+            }
+            None => {
+                self.shared.query.content.as_ref().and_then(|wanted| std::mem::take(&mut current.text).finish(wanted))
+            }
+        };
+        if !current.does_name_match {
+            return ControlFlow::Continue(());
         }
-        if is_candidate && let Some(hit) = self.conclude(current, is_complete) {
+        if line.is_none() && self.shared.query.content.is_some() {
+            let is_encrypted = self.is_document && current.member.path.ends_with(b"!encrypted-package");
+            self.results.unsearchable += u64::from(is_encrypted || document::is_unsearchable(&self.held));
+        } else if let Some(hit) = self.conclude(current, line, is_complete) {
             self.add_hit(hit);
         }
         ControlFlow::Continue(())

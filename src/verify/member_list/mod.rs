@@ -32,7 +32,7 @@ pub use replay::{StoredList, StoredMember};
 pub use summary::MemberTally;
 
 /// The version of the format. Raise it whenever a list would differ, including its findings.
-pub const LIST_FORMAT: u32 = 1;
+pub const LIST_FORMAT: u32 = 2;
 
 /// The place in which the list of one archive is stored.
 pub trait ListTarget: Debug + Send + Sync {

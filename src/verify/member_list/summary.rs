@@ -28,7 +28,7 @@ impl MemberTally {
     /// Counts a member.
     pub fn add(&mut self, entry: &Entry<'_>) {
         self.newest = self.newest.max(Some(entry.mtime.seconds));
-        if !entry.kind.is_file() || entry.archive != 0 {
+        if !entry.kind.is_file() {
             return;
         }
         if FileName::new(entry.path).promise() == ExpectedContent::Archive {

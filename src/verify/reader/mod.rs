@@ -400,7 +400,8 @@ impl ArchiveReader {
     }
 
     /// Whether the content is a single file, such as a database or a dump. It is read like an archive with one member.
-    pub(crate) fn is_single_file(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_single_file(&self) -> bool {
         self.single_file().is_some()
     }
 

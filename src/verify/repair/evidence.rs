@@ -60,6 +60,9 @@ impl ArchiveEvidence<'_> {
         let mut is_after_gap = false;
         let condition = |member: &MemberFacts| {
             is_after_gap |= member.has_gap_before;
+            if member.is_unsupported {
+                return Condition::Unproved;
+            }
             let is_own = !member.differs_from_directory && (self.has_regular_end || !is_after_gap);
             with_comparison(if member.is_complete { Condition::proved_if(is_own) } else { Condition::Damaged }, member)
         };

@@ -319,7 +319,7 @@ impl Sink for NewTar<'_> {
         let headers_start = self.headers_start.take();
         if can_copy && let Some(start) = headers_start {
             self.write(self.input_bytes(&(start..member.content.end)));
-        } else if !self.write_with_new_header(&mut member, assessed) {
+        } else if assessed.facts.is_unsupported || !self.write_with_new_header(&mut member, assessed) {
             self.add_gap();
             return ControlFlow::Continue(());
         }

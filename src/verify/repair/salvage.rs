@@ -94,7 +94,9 @@ impl<F: NewFile> RepairJob<'_, F> {
     fn explain_zip(&mut self, assessment: &SalvageAssessment) -> bool {
         let has_damage = |code| self.damage.iter().any(|finding| finding.code == code);
         if has_damage(&code::ZIP_UNSUPPORTED) {
-            self.notes.push("some members are encrypted or use another method; extract those with 7-Zip".to_owned());
+            self.notes.push(
+                "members that are encrypted or use another method are left out; extract those with 7-Zip".to_owned(),
+            );
             if !assessment.members.iter().any(|member| member.facts.kind.is_file() && member.facts.is_complete) {
                 return false;
             }

@@ -78,6 +78,8 @@ pub(super) struct MemberFacts {
     pub(super) is_in_compressed_part: bool,
     pub(super) has_gap_before: bool,
     pub(super) has_wrong_checksum: bool,
+    /// Whether it is a member of a zip file that is encrypted, or has a method that veritar does not read.
+    pub(super) is_unsupported: bool,
     /// Whether the central directory of a zip file describes the member differently, or not at all.
     pub(super) differs_from_directory: bool,
     pub(super) has_data_in_padding: bool,
@@ -209,6 +211,7 @@ impl Sink for Survey<'_> {
             is_in_compressed_part: self.is_in_compressed_part,
             has_gap_before: std::mem::take(&mut self.has_gap) || has_layer_gap,
             has_wrong_checksum: false,
+            is_unsupported: false,
             differs_from_directory: false,
             has_data_in_padding: false,
             follower: Follower::Nothing,
@@ -259,15 +262,16 @@ impl Sink for Survey<'_> {
         }
         if let Some(member) = self.members.last_mut() {
             member.has_wrong_checksum |= finding.code == &code::CPIO_CHECKSUM;
+            member.is_unsupported |= finding.code == &code::ZIP_UNSUPPORTED && finding.location.entry.is_some();
             member.has_data_in_padding |= finding.code == &code::TAR_PADDING;
         }
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        self.has_gap |= !is_complete;
         if let Some(member) = self.members.last_mut() {
+            self.has_gap |= !is_complete && !member.is_unsupported;
             member.is_complete = is_complete;
-            if let Some((hasher, expected)) = self.digest.take() {
+            if let Some((hasher, expected)) = self.digest.take().filter(|_| !member.is_unsupported) {
                 let is_same = expected.digest.as_ref().is_some_and(|(_, digest)| hasher.finish_one() == *digest);
                 member.comparison = compare(is_same, &expected, member.mtime);
             }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::{Limits, Secret, base_name, escaped_short, parent_path, to_usize};
-use veritar_history::INTERLOCK_CONFIG;
-use veritar_probe::{SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
+use veritar_history::{Facts, INTERLOCK_CONFIG};
+use veritar_probe::{SwarmNetwork, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
 use zeroize::Zeroizing;
 
 /// The log is held until its key has been read, but only up to this size.
@@ -84,7 +84,7 @@ impl ClusterState {
 
     /// Returns the objects, and the reason why those of a swarm could not be read.
     pub(super) fn finish(self) -> (Vec<ClusterObjects>, Option<&'static str>) {
-        let objects = self.swarm_objects();
+        let objects = self.read_swarm().map(|(objects, _)| objects);
         let mut kinds = Vec::new();
         for kind in SwarmObjectKind::ALL.into_iter().rev() {
             let of_kind = objects.iter().flatten().filter(|((own, _), _)| *own == kind);
@@ -101,28 +101,42 @@ impl ClusterState {
         (kinds, objects.err())
     }
 
-    /// Returns the names of Interlock's configs, oldest first, or `None` if no swarm could be read.
-    pub(super) fn interlock_configs(&self) -> Option<Vec<String>> {
+    /// Adds the settings that a restore must apply again, if a swarm can be read.
+    pub(super) fn add_settings(&self, facts: &mut Facts) {
         /// Each change of the settings leaves a config behind.
         const MAX_CONFIGS: usize = 8;
+        const DEFAULT_PORT: u64 = 4789;
+        const DEFAULT_POOL: (&str, u64) = ("10.0.0.0/8", 24);
 
-        let objects = self.swarm_objects().ok().filter(|objects| !objects.is_empty())?;
+        let Some((objects, network)) = self.read_swarm().ok().filter(|(objects, _)| !objects.is_empty()) else {
+            return;
+        };
         let configs =
             objects.iter().filter(|((kind, _), _)| *kind == SwarmObjectKind::Config).map(|(_, config)| config);
         let mut configs: Vec<_> = configs.filter(|config| config.name.starts_with(INTERLOCK_CONFIG)).collect();
         configs.sort_by_key(|config| config.version);
         let newest = configs.iter().skip(configs.len().saturating_sub(MAX_CONFIGS));
-        Some(newest.map(|config| escaped_short(config.name.as_bytes())).collect())
+        facts.interlock_configs = Some(newest.map(|config| escaped_short(config.name.as_bytes())).collect());
+
+        let mut set = |option: &str, value: String| facts.swarm_network.insert(option.to_owned(), value);
+        let pools = network.pools.join(",");
+        if !pools.is_empty() && (pools.as_str(), network.subnet_size) != DEFAULT_POOL {
+            set("--default-addr-pool", pools);
+            set("--default-addr-pool-mask-length", network.subnet_size.to_string());
+        }
+        if ![0, DEFAULT_PORT].contains(&network.port) {
+            set("--data-path-port", network.port.to_string());
+        }
     }
 
-    fn swarm_objects(&self) -> Result<SwarmObjects, &'static str> {
+    fn read_swarm(&self) -> Result<(SwarmObjects, SwarmNetwork), &'static str> {
         const UNREADABLE: &str = "its Raft log cannot be read";
 
         if self.held_bytes > MAX_HELD_BYTES {
             return Err("its Raft log is too large; `veritar rehearse` counts the objects");
         }
         let key_file = self.files.iter().find_map(|(path, content)| Some((path.strip_suffix(KEY_FILE)?, content)));
-        let Some((root, key_file)) = key_file.filter(|_| self.files.len() > 1) else { return Ok(SwarmObjects::new()) };
+        let Some((root, key_file)) = key_file.filter(|_| self.files.len() > 1) else { return Ok(Default::default()) };
         let keys: Vec<UnlockKey> = self.unlock_keys.iter().filter_map(UnlockKey::parse).collect();
         let unlocked = unlock_key_file(key_file, &keys).map_err(|_| "the swarm is locked; add --unlock-key-file")?;
         let mut store = SwarmStore::new(unlocked.as_ref().map_or(key_file, Secret::reveal)).ok_or(UNREADABLE)?;
@@ -137,6 +151,7 @@ impl ClusterState {
         for log in files_in("raft/wal-v3-encrypted/") {
             store.add_log(log, &Limits::default()).map_err(|_| UNREADABLE)?;
         }
-        store.finish().map_err(|_| UNREADABLE)
+        let network = store.network().clone();
+        Ok((store.finish().map_err(|_| UNREADABLE)?, network))
     }
 }

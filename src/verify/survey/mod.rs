@@ -21,8 +21,8 @@ pub struct SurveyRequest {
     pub required: Vec<(String, PathFilter)>,
     /// Whether to make an [`Overview`].
     pub wants_overview: bool,
-    /// Whether the facts list the configs of Interlock.
-    pub wants_interlock: bool,
+    /// Whether the facts list the configs of Interlock and the settings of overlay networks.
+    pub wants_swarm_settings: bool,
     /// Present if the facts get a [`Profile`](veritar_history::Profile). It has the paths that the user watches.
     pub profile: Option<Vec<String>>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct Survey {
     required: RequiredPaths,
     sizes: Option<Sizes>,
     cluster: Option<ClusterState>,
-    wants_interlock: bool,
+    wants_swarm_settings: bool,
     /// Whether only the log of a swarm is of interest.
     is_only_for_swarm: bool,
     /// The path of the current file, the size in its header, and the size so far.
@@ -62,12 +62,12 @@ pub(crate) struct Survey {
 impl Survey {
     pub(crate) fn of(request: SurveyRequest) -> Option<Box<Self>> {
         let wants_all_members = request.wants_overview || !request.required.is_empty();
-        (wants_all_members || request.wants_interlock).then(|| {
+        (wants_all_members || request.wants_swarm_settings).then(|| {
             Box::new(Self {
                 required: RequiredPaths::new(request.required),
                 sizes: request.wants_overview.then(Sizes::default),
-                cluster: (request.wants_overview || request.wants_interlock).then(ClusterState::default),
-                wants_interlock: request.wants_interlock,
+                cluster: (request.wants_overview || request.wants_swarm_settings).then(ClusterState::default),
+                wants_swarm_settings: request.wants_swarm_settings,
                 is_only_for_swarm: !wants_all_members,
                 current: None,
                 bytes: 0,
@@ -130,8 +130,10 @@ impl Survey {
         self.required.check()
     }
 
-    pub(crate) fn interlock_configs(&self) -> Option<Vec<String>> {
-        self.cluster.as_ref().filter(|_| self.wants_interlock)?.interlock_configs()
+    pub(crate) fn add_swarm_settings(&self, facts: &mut veritar_history::Facts) {
+        if let Some(cluster) = self.cluster.as_ref().filter(|_| self.wants_swarm_settings) {
+            cluster.add_settings(facts);
+        }
     }
 
     pub(crate) fn into_overview(self) -> Option<Box<Overview>> {

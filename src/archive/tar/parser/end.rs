@@ -80,6 +80,18 @@ impl Parser {
         self.step(input, at_end)
     }
 
+    /// Whether the end-of-archive marker has been read, and no further archive has begun.
+    pub(crate) fn is_after_marker(&self) -> bool {
+        matches!(self.state, State::AwaitingEndOfInput { .. })
+    }
+
+    /// Passes over `bytes` after the end-of-archive marker, which the caller has recognised as a copy of earlier ones.
+    pub(crate) fn skip_leftovers(&mut self, bytes: usize) {
+        self.report(self.offset, AnomalyKind::Leftovers(to_u64(bytes)));
+        self.consume(bytes, |counts| &mut counts.trailer_bytes);
+        self.state = State::AwaitingEndOfInput { since: self.offset, trailing_data: None };
+    }
+
     /// Skips the arbitrary bytes that duplicity writes after the end of an archive. See [`Self::with_open_end`].
     pub(super) fn skip_filler(&mut self, input: &[u8], at_end: bool) -> Step<'static> {
         self.end_marker = EndMarker::Complete;

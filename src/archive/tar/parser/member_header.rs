@@ -45,6 +45,9 @@ impl Parser {
             }
         };
 
+        if header_offset == 0 {
+            self.writes_no_marker = header.is_of_coherent();
+        }
         self.consume(BLOCK_BYTES, |counts| &mut counts.header_bytes);
         self.byte_counts.members = self.byte_counts.members.saturating_add(1);
         self.begin_payload(header, &layout);

@@ -86,6 +86,8 @@ pub struct Parser {
     /// Whether each call of [`Self::step`] receives the whole rest of the input, so that the parser can look ahead.
     has_whole_input: bool,
     has_open_end: bool,
+    /// Whether the first header is that of a program which writes no end-of-archive marker.
+    writes_no_marker: bool,
     /// The name in the first member header, if the parser has the whole input.
     first_name: Vec<u8>,
     /// The extension headers that have been read for the next member.
@@ -318,6 +320,8 @@ impl Parser {
             self.is_damaged = true;
         } else if self.has_open_end {
             self.end_marker = EndMarker::Complete;
+        } else if self.writes_no_marker {
+            self.report(self.offset, AnomalyKind::UnmarkedEnd);
         } else {
             self.report(self.offset, AnomalyKind::EndMarkerMissing);
         }

@@ -7,7 +7,7 @@ use veritar_io::{CHUNK_BYTES, leading_zeros};
 
 use super::{Halt, Part, ZipWalk};
 use crate::tar::EndMarker;
-use crate::zip::{CentralEntry, End, MAX_END_BYTES, Record};
+use crate::zip::{CentralEntry, End, MAX_END_BYTES, Record, WRAP};
 
 /// The zip64 end record, which has wider fields than the ordinary one.
 struct Zip64End {
@@ -26,6 +26,9 @@ impl ZipWalk<'_> {
             links += u64::from(entry.kind() == EntryKind::Symlink);
             let bytes = self.members.add_entry(entry);
             self.hold(bytes)?;
+        }
+        if self.next_record()? == Some(Record::Signature) {
+            self.read_record(Record::Signature, |_| ())?;
         }
         self.account(Part::Directory);
         let directory = start..self.layer.position();
@@ -54,6 +57,9 @@ impl ZipWalk<'_> {
             self.is_complete = false;
             0
         });
+        if zip64.is_none() && directory.start >= WRAP {
+            self.report(&code::ZIP_WRAPPED, end_offset, "offsets are stored modulo 4 GiB".to_owned());
+        }
         std::mem::take(&mut self.members).compare(prefix_bytes, self.options.depth, &mut |finding| {
             self.is_complete = false;
             self.sink.finding(&finding);
@@ -140,7 +146,11 @@ impl ZipWalk<'_> {
         }
 
         let first_offset = self.members.first_offset().unwrap_or(directory.start);
-        let prefix_bytes = directory.start.checked_sub(stated.directory_offset);
+        if zip64.is_some() && self.members.has_wrapped_offsets() {
+            return Err("the central directory has an offset that is too small by a multiple of 4 GiB".to_owned());
+        }
+        let start = if zip64.is_none() && first_offset == 0 { directory.start % WRAP } else { directory.start };
+        let prefix_bytes = start.checked_sub(stated.directory_offset);
         let Some(prefix_bytes) = prefix_bytes.filter(|bytes| *bytes <= first_offset && stated.directory_disk == 0)
         else {
             let (actual, stated) = (directory.start, stated.directory_offset);

@@ -3,14 +3,14 @@
 use std::io;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Finding, Location, clipped_path, to_u64};
-use veritar_envelope::{DecodedZipMember, ZipFault, ZipMethod, skip_zip_member};
+use veritar_core::{Finding, Location, clipped_path, to_u64, to_usize};
+use veritar_envelope::{DecodedZipMember, ZipFault, ZipInflater, ZipMethod, skip_zip_member};
 
 use super::delivery::Delivery;
 use super::{Halt, Part, ZipWalk};
 use crate::tar::check_path_length;
 use crate::walk::sink::Segment;
-use crate::zip::{Descriptor, LocalHeader, Metadata, Record, Sums};
+use crate::zip::{Descriptor, LocalHeader, Metadata, Record, Sums, WRAP};
 
 /// A finding about the current member, without its location.
 type Problem = (&'static Code, String);
@@ -53,6 +53,7 @@ impl ZipWalk<'_> {
         self.counts.header_bytes += self.layer.position().saturating_sub(self.counts.total_bytes());
         self.counts.members += 1;
 
+        let is_in_memory = self.layer.is_in_memory();
         let rest = self.layer.peek(1)?;
         let central = self.directory.and_then(|directory| directory.at(offset)?.read(rest));
         let central = central.as_ref();
@@ -61,6 +62,7 @@ impl ZipWalk<'_> {
         let central = central.filter(|_| !is_contradicted);
         // A damaged directory must not spoil a member whose own descriptor confirms it.
         let announced = header.sums.or(central.filter(|_| !self.options.salvage).map(|central| central.sums));
+        let announced = announced.filter(|sums| !(is_in_memory && may_be_wrapped(&header, *sums, rest)));
         let metadata = Metadata::new(&header.common, central);
         self.sink.other_times(metadata.other_times);
         let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
@@ -86,7 +88,14 @@ impl ZipWalk<'_> {
         self.layer.skip(descriptor.map_or(0, |descriptor| to_u64(descriptor.bytes)))?;
         self.account(Part::Descriptor);
 
-        let problem = content_problem(&data, stated, announced).or_else(|| header_problem(&header, &metadata.path));
+        let is_wrapped = !header.is_zip64 && data.decoded.bytes >= WRAP && stated == Some(data.sums().wrapped());
+        if is_wrapped {
+            let message = format!("the size of {} bytes is stored modulo 4 GiB", data.decoded.bytes);
+            let location = Location::at(self.options.depth, offset).of_entry(&metadata.path);
+            self.sink.finding(&Finding::new(&code::ZIP_WRAPPED, location, message));
+        }
+        let expected = if is_wrapped { Some(data.sums()) } else { stated };
+        let problem = content_problem(&data, expected, announced).or_else(|| header_problem(&header, &metadata.path));
         let is_intact = problem.is_none() && (!is_contradicted || (self.options.salvage && data.decoded.bytes > 0));
         self.is_limited |= matches!(data.decoded.fault, Some(ZipFault::Limit(_)));
         if let Some((code, message)) = problem {
@@ -120,7 +129,7 @@ impl ZipWalk<'_> {
     ) -> io::Result<Data> {
         let start = self.layer.position();
         let length = announced.map(|sums| sums.compressed_bytes);
-        let method = match supported_method(header) {
+        let method = match supported_method(header, announced) {
             Ok(method) => method,
             Err(reason) => {
                 let is_at_end = skip_zip_member(&mut **self.layer, length)?;
@@ -161,14 +170,33 @@ impl ZipWalk<'_> {
     }
 }
 
+/// Whether the data at the start of `rest` seems to be larger than its `sums` say, by a multiple of 4 GiB.
+fn may_be_wrapped(header: &LocalHeader, sums: Sums, rest: &[u8]) -> bool {
+    if header.is_zip64
+        || sums != sums.wrapped()
+        || ZipMethod::from_number(header.common.method) != Some(ZipMethod::Deflate)
+    {
+        return false;
+    }
+    let Some((data, after)) = rest.split_at_checked(to_usize(sums.compressed_bytes)) else { return false };
+    let may_continue = to_u64(after.len()) >= WRAP && !matches!(after, [b'P', b'K', 1..=7, 2..=8, ..]);
+    may_continue || ZipInflater::exceeds(data, sums.bytes)
+}
+
 /// Returns the compression method of a member, or the reason why it cannot be decoded.
-fn supported_method(header: &LocalHeader) -> Result<ZipMethod, String> {
+fn supported_method(header: &LocalHeader, announced: Option<Sums>) -> Result<ZipMethod, String> {
     if header.common.is_encrypted {
         return Err("the member is encrypted, so its content was not checked".to_owned());
     }
     let number = header.common.method;
-    ZipMethod::from_number(number).ok_or_else(|| {
+    let method = match (number, announced) {
+        (1, Some(Sums { bytes, .. })) => Some(ZipMethod::Shrink { bytes }),
+        (6, Some(Sums { bytes, .. })) => Some(ZipMethod::Implode { bytes, flags: header.flags }),
+        _ => ZipMethod::from_number(number),
+    };
+    method.ok_or_else(|| {
         let name = match number {
+            2..=5 => " (reduce)",
             14 => " (LZMA)",
             98 => " (PPMd)",
             _ => "",

@@ -24,7 +24,7 @@ use veritar_io::{CHUNK_BYTES, MemorySource, Source, whole_content};
 use super::sink::{Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
 use crate::tar::{ByteCounts, EndMarker};
-use crate::zip::{Directory, ReadMembers, Record, Remains};
+use crate::zip::{Directory, ReadMembers, Record, Remains, SINGLE_PART};
 use ahead::InflateAhead;
 
 pub use snapshot::open_zipped_snapshot;
@@ -155,6 +155,10 @@ struct ZipWalk<'a> {
 impl ZipWalk<'_> {
     /// Reads everything before the central directory.
     fn read_members(&mut self) -> Result<(), Halt> {
+        if self.layer.peek(SINGLE_PART.len())?.starts_with(SINGLE_PART) {
+            self.layer.skip(to_u64(SINGLE_PART.len()))?;
+            self.account(Part::ExtraData);
+        }
         loop {
             match self.next_record()? {
                 Some(Record::LocalHeader) => {
@@ -176,7 +180,7 @@ impl ZipWalk<'_> {
         let Some(record) = self.layer.peek(bytes)?.get(..bytes) else {
             return Err(self.truncated(match kind {
                 Record::LocalHeader => "inside the header of a member",
-                Record::CentralEntry => "inside its central directory",
+                Record::CentralEntry | Record::Signature => "inside its central directory",
                 Record::End64 | Record::Locator64 | Record::End => "inside its end record",
             }));
         };

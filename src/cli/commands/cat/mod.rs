@@ -1,15 +1,15 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
+mod member_writer;
 mod terminal_guard;
 
-use std::io::{self, Read as _, Write};
-use std::ops::ControlFlow;
+use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt as _;
 
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_archive::{MemberAction, Sink, SkipAllSink};
-use veritar_core::{Charset, Entry, EntryKind, composed, escaped, escaped_message, normalized, unescaped};
-use veritar_io::{ArchivePath, Chunk};
+use veritar_archive::SkipAllSink;
+use veritar_core::{Charset, composed, escaped, escaped_message, normalized, unescaped};
+use veritar_io::ArchivePath;
 use veritar_report::listed_name;
 use veritar_verify::{
     Archive, ArchiveReader, ExpectedMembers, ReadOptions, SimilarPaths, assess_members, write_salvaged_tar,
@@ -24,6 +24,7 @@ use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+use member_writer::{MemberWriter, WantedCopy};
 use terminal_guard::{TerminalGuard, output_error};
 
 const EXAMPLES: &str = "\
@@ -48,7 +49,8 @@ pub(crate) struct Cat {
     /// Path of the member to write
     ///
     /// You can copy the path from the output of `veritar list`. A leading `./` or `/` makes no difference. If several
-    /// members have this path, veritar writes the first one and prints a warning.
+    /// members have this path, veritar writes the last one. For a member of over 32 MiB, it reads the archive twice to do
+    /// so. From a pipe, it writes the first one, and exits with 3 if another follows.
     ///
     /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed. veritar refuses to write a tar or
     /// other binary data to a terminal, so redirect the output to a file or a pipe.
@@ -80,30 +82,40 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     args.names.check(files.can_be_read_again())?;
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let name = MemberName::new(member, args, &files, &options, &mut secrets)?;
-    let archive = files.open(&options);
-    charset::report_guess(name.charset, archive.name());
+    charset::report_guess(name.charset, &args.archive.name());
 
-    let new_writer = |_: &_| MemberWriter {
-        out: TerminalGuard::new(output::raw()),
-        name,
-        similar: SimilarPaths::new(member),
-        matches: 0,
-        is_file: false,
-        hard_link: None,
-        directory: None,
-        error: None,
+    let mut write = |wanted: WantedCopy| {
+        let options = ReadOptions { progress: Default::default(), ..options.clone() };
+        let new_writer = |reader: &ArchiveReader| {
+            let wanted = if reader.is_single_file() { WantedCopy::Number(1) } else { wanted };
+            MemberWriter::new(TerminalGuard::new(output::raw()), &name, SimilarPaths::new(member), wanted)
+        };
+        let mut unwritten = None;
+        let finish = |writer| MemberWriter::finish(writer).inspect(|writer| unwritten = writer.unwritten_copy());
+        let inspected = inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, finish)?;
+        Ok::<_, CliError>((inspected, unwritten))
     };
-    let inspected = inspect(archive, &args.reading, &options, &mut secrets, new_writer, MemberWriter::finish)?;
+    let inspected = match write(if files.can_be_read_again() { WantedCopy::Last } else { WantedCopy::Number(1) })? {
+        (inspected, None) => inspected,
+        (_, Some(unwritten)) => write(unwritten)?.0,
+    };
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
     let Some(writer) = written else { return Ok(exit) };
 
     // Messages show the name as it was typed, so its backslashes are not escaped again.
     let path = str::from_utf8(member).map_or_else(|_| escaped(member).to_string(), escaped_message);
+    let count = writer.matches;
+    if writer.is_outdated() {
+        output::print_error(&format!(
+            "{path} is in the archive {count} times, and the last one was not written; save the archive to a file, and \
+             run this command on that"
+        ));
+        return Ok(inspect::worse(exit, Exit::Inconclusive));
+    }
     if writer.is_file {
-        let count = writer.matches;
         if count > 1 {
-            output::print_warning(&format!("{path} is in the archive {count} times; the first one was written"));
+            output::print_warning(&format!("{path} is in the archive {count} times; the last one was written"));
         }
         return Ok(exit);
     }
@@ -224,75 +236,4 @@ impl MemberName {
 /// Normalises a path and its Unicode form, so that different spellings compare as equal.
 fn comparable(path: &[u8]) -> Vec<u8> {
     composed(&normalized(path)).into_owned()
-}
-
-/// Writes the content of the first member with the wanted name, and counts all members with that name.
-struct MemberWriter<W> {
-    out: W,
-    name: MemberName,
-    /// The files that are suggested if no member has the wanted name.
-    similar: SimilarPaths,
-    /// The number of members with the wanted name.
-    matches: u64,
-    /// Whether such a member was found, and the first one is a regular file.
-    is_file: bool,
-    /// The target, if the member is a hard link.
-    hard_link: Option<Vec<u8>>,
-    /// The path as it is stored, if the member is a directory.
-    directory: Option<Vec<u8>>,
-    error: Option<io::Error>,
-}
-
-impl<W: Write> MemberWriter<W> {
-    fn finish(mut self) -> Result<Self, CliError> {
-        if let Some(error) = self.error.take() {
-            return Err(output_error(&error));
-        }
-        self.out.flush().map_err(|error| output_error(&error))?;
-        Ok(self)
-    }
-
-    /// Stops reading the archive if the output cannot be written.
-    fn check(&mut self, written: io::Result<()>) -> ControlFlow<()> {
-        match written {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(error) => {
-                self.error = Some(error);
-                ControlFlow::Break(())
-            }
-        }
-    }
-}
-
-impl<W: Write> Sink for MemberWriter<W> {
-    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        if !self.name.matches(entry.path) {
-            if self.matches == 0 && entry.kind.is_file() {
-                self.similar.consider(entry.path);
-            }
-            return MemberAction::Skip;
-        }
-        self.matches += 1;
-        if self.matches > 1 {
-            return MemberAction::Skip;
-        }
-        self.is_file = entry.kind.is_file();
-        self.hard_link = (entry.kind == EntryKind::Hardlink).then(|| entry.link.to_vec());
-        self.directory = (entry.kind == EntryKind::Directory).then(|| entry.path.to_vec());
-        if self.is_file { MemberAction::Read } else { MemberAction::Skip }
-    }
-
-    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        let written = self.out.write_all(&chunk.bytes);
-        self.check(written)
-    }
-
-    fn excess(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        self.data(chunk)
-    }
-
-    fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
-        let written = io::copy(&mut io::repeat(0).take(bytes), &mut self.out).map(|_| ());
-        self.check(written)
-    }
 }

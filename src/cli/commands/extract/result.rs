@@ -1,6 +1,7 @@
 //! Derives the status and the exit code of `veritar extract`, which all output formats share.
 
-use veritar_core::Finding;
+use veritar_core::code;
+use veritar_core::{Condition, Finding};
 use veritar_history::document::Overall;
 use veritar_verify::document::ExtractionStatus;
 use veritar_verify::{
@@ -82,6 +83,14 @@ impl Finished {
         if let RepairChange::Members(new) = &self.repair.as_ref()?.change { Some(new) } else { None }
     }
 
+    /// Whether nothing is damaged, but members of a zip file were left out because veritar cannot decode them.
+    pub(super) fn has_only_unsupported_members(&self) -> bool {
+        let is_proved = |new: &NewArchive| new.recovered_members().all(|member| member.condition == Condition::Proved);
+        !self.damage.is_empty()
+            && self.damage.iter().all(|error| error.code == &code::ZIP_UNSUPPORTED)
+            && self.new_archive().is_some_and(is_proved)
+    }
+
     pub(super) fn status(&self) -> ExtractionStatus {
         match (self.extracted(), self.exit()) {
             (None, _) => ExtractionStatus::NotExtracted,
@@ -100,6 +109,7 @@ impl Finished {
         let by_certainty = match self.repair.as_ref().map(|repair| repair.certainty) {
             None | Some(Certainty::Proved) => Exit::Pass,
             Some(Certainty::Probable) => Exit::Inconclusive,
+            Some(Certainty::Partial) if self.has_only_unsupported_members() => Exit::Inconclusive,
             Some(Certainty::Partial) => Exit::Fail,
         };
         inspect::worse(by_certainty, Overall::from(extraction.outcome.verdict).into())

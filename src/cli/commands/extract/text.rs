@@ -112,7 +112,8 @@ fn sentence(finding: &Finding) -> String {
 }
 
 fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, repair: &AppliedRepair) {
-    text.rows("damage", finished.damage.iter().take(1).map(described));
+    let label = if finished.has_only_unsupported_members() { "not read" } else { "damage" };
+    text.rows(label, finished.damage.iter().take(1).map(described));
     let method = match &repair.change {
         RepairChange::Blocks(_) => "the PAR2 files were used".to_owned(),
         RepairChange::Start(_) => "the start of the archive came from its receipt".to_owned(),

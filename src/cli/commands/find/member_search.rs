@@ -57,6 +57,10 @@ pub(super) struct ArchiveMembers {
     pub(super) may_have_others: bool,
     /// The number of inner archives and compressed members that were not opened.
     pub(super) unopened: u64,
+    /// The number of documents whose text could not be searched.
+    pub(super) unsearchable: u64,
+    /// The matching members that a later copy without a match replaces.
+    pub(super) replaced: BTreeSet<Vec<u8>>,
     /// Describes what could not be searched.
     pub(super) gaps: Vec<String>,
     pub(super) is_listing: bool,
@@ -191,6 +195,7 @@ impl MemberSearch {
             let further_gaps = results.gap_count.saturating_sub(results.gaps.len() as u64);
             found.charge(results.bytes, options.limits.compared_bytes);
             (found.newest, found.unopened, found.gaps) = (results.newest, results.unopened, results.gaps);
+            (found.unsearchable, found.replaced) = (results.unsearchable, results.replaced);
             found.gaps.extend((further_gaps > 0).then(|| format!("{further_gaps} more of its members")));
             for hit in results.hits {
                 let decoded = charset
@@ -271,9 +276,7 @@ impl MemberSearch {
 
     /// Returns the member if its header matches. Other members only contribute to the suggestion.
     fn select(&self, entry: &Entry<'_>, found: &mut ArchiveMembers) -> Option<MatchedMember> {
-        // tar does not extract the members after the first end-of-archive marker, but they can have a wanted content.
-        let is_ignored = entry.archive != 0 && self.query.digest.is_none();
-        if is_ignored || !self.query.bounds.admit(entry) {
+        if !self.query.bounds.admit(entry) {
             return None;
         }
 

@@ -85,7 +85,8 @@ pub(crate) struct FindArgs {
     ignore_case: bool,
     /// Find files with a line that matches this regular expression
     ///
-    /// The syntax is that of ripgrep. veritar shows the first matching line of each file.
+    /// The syntax is that of ripgrep. veritar shows the first matching line of each file. It reads UTF-8, UTF-16 with a
+    /// byte order mark, and the character set of --charset.
     #[arg(long, value_name = "REGEX", alias = "grep", allow_hyphen_values = true)]
     content: Option<String>,
     /// Find files with this SHA-256, SHA-1 or MD5
@@ -93,7 +94,7 @@ pub(crate) struct FindArgs {
     /// For SHA-256, the first eight digits are enough.
     #[arg(long, value_name = "HEX")]
     digest: Option<WantedDigest>,
-    /// Also search inner archives and compressed members
+    /// Also search inner archives, compressed members and documents
     #[arg(long)]
     nested: bool,
     /// Continue searching after damage
@@ -210,6 +211,12 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
             charset::report_guess(found.charset, &path.name());
         }
         for (path, found) in archives {
+            for member in &found.replaced {
+                output::print_warning(&format!(
+                    "in {path}, only an earlier copy of {} matches; `cat` and `extract` take the last copy",
+                    escaped_short(member)
+                ));
+            }
             is_too_large |= found.is_too_large || free_bytes < found.bytes;
             free_bytes = free_bytes.saturating_sub(found.bytes);
             searched.push(SearchedArchive { path, found, is_intact: archive_exit == Exit::Pass });
@@ -274,6 +281,16 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     let unopened: u64 = searched.iter().map(|archive| archive.found.unopened).sum();
     if unopened > 0 {
         gaps.push(format!("the inside of {}; add --nested", counted_as(unopened, "packed member", "packed members")));
+    }
+    let unsearchable: u64 = searched.iter().map(|archive| archive.found.unsearchable).sum();
+    if unsearchable > 0 {
+        let documents = counted_as(unsearchable, "document", "documents");
+        gaps.push(format!("the text of {documents} with a password, or in a format such as PDF, DOC or RTF"));
+    }
+    let is_unanswered = searched.iter().all(|archive| archive.found.members.is_empty());
+    let lacks_charset = searched.iter().any(|archive| archive.found.charset.is_none());
+    if is_unanswered && lacks_charset && args.content.as_ref().is_some_and(|typed| !typed.is_ascii()) {
+        gaps.push("text in old character sets; add an option such as `--charset latin1`".to_owned());
     }
     gaps
 }
@@ -352,6 +369,7 @@ fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<S
             .members
             .iter()
             .filter(|(hit, _)| !hit.is_nested && hit.member.kind.is_file())
+            .filter(|(hit, _)| !archive.found.replaced.contains(&*hit.member.path))
             .map(|(hit, _)| &hit.member);
         let newest = files.max_by_key(|member| member.mtime.seconds)?;
         Some(format!("{} {}", cat_command(&archive.path, &args.reading), quoted_member(&newest.path)))

@@ -64,7 +64,7 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     };
     let mut text = format!(
         "# {name} verifies the archives. {name}-verdict merges the results. To see the verdict: kubectl logs --follow \
-         {verdict}\n"
+         {verdict}\n# That works once its pod has started. Delete these jobs before you apply them again.\n"
     );
     if !claims.is_empty() {
         text.push_str(
@@ -175,6 +175,10 @@ fn pod(
         }],
         "volumes": volumes,
     } });
+    if *user == 0 {
+        // An earlier run as another user may own the results, and NFS ignores `fsGroup`.
+        pod["spec"]["containers"][0]["securityContext"]["capabilities"]["add"] = json!(["DAC_OVERRIDE"]);
+    }
     if !variables.is_empty() {
         pod["spec"]["containers"][0]["env"] = Value::from(variables);
     }
