@@ -63,6 +63,11 @@ record:
 book:
     mdbook serve docs --open
 
+# make the README's picture of the HTML report, with a debug build or with this program; needs chromium
+picture program="":
+    {{ if program == "" { "cargo build --locked" } else { "" } }}
+    docs/images/report.sh "{{ if program == "" { "${CARGO_TARGET_DIR:-target}/debug/veritar" } else { program } }}"
+
 # The program for packages and releases runs on every Linux with glibc 2.17 (2012) or later. zig has the headers for it.
 linux := arch() + "-unknown-linux-gnu"
 
