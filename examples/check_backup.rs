@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! cargo run --example check_backup -- corpus/kept/swarm-20.10.24.tgz
+//! PASSPHRASE_FILE=corpus/passphrase cargo run --example check_backup -- corpus/kept/ucp-mke-3.4.5.tar.gpg
 //! ```
 
 use std::error::Error;
@@ -9,7 +10,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
-use veritar::{KnownSecrets, Verdict, VerifyOptions};
+use veritar::{KnownSecrets, RuleSelection, Secret, Verdict, VerifyOptions};
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let archive = std::env::args_os().nth(1).ok_or("usage: check_backup ARCHIVE")?;
@@ -18,11 +19,21 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
 }
 
 pub(crate) fn check(archive: &Path, out: &mut impl Write) -> Result<Verdict, Box<dyn Error>> {
-    // For an encrypted archive, push a `veritar::Secret` onto `secrets.passphrases`.
     let mut secrets = KnownSecrets::default();
+    if let Some(file) = std::env::var_os("PASSPHRASE_FILE") {
+        let text = std::fs::read_to_string(file)?;
+        let passphrase = text.lines().next().ok_or("the passphrase file is empty")?;
+        secrets.passphrases.push(Secret::new(passphrase.as_bytes().to_vec()));
+    }
+
+    // This is the counterpart of `--allow-unknown`. If no rules match, the last rule set applies, and the set "none"
+    // only checks for damage.
+    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
+    let fallback = options.rules.iter().find(|set| set.id() == "none").cloned();
+    options.rules.extend(fallback);
 
     // Damage is part of the outcome. An error means that the file could not be read.
-    let outcome = veritar::verify(archive, &VerifyOptions::default(), &mut secrets)?;
+    let outcome = veritar::verify(archive, &options, &mut secrets)?;
 
     writeln!(out, "{}", outcome.verdict)?;
     for finding in &outcome.findings {
