@@ -17,13 +17,23 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
     if let Work::BackUp(sealed) = row.work {
         return same_backup(row, peer, sealed, store);
     }
+    if row.work == Work::BackUpFiles {
+        row.veritar(store).output()?;
+        let ours = Job::new(store).pipe(&["sh", "-c", &format!("tar -tf {TARGET}/*.zst")]).output()?;
+        let sorted = |names: &[u8]| {
+            let mut names: Vec<String> = String::from_utf8_lossy(names).lines().map(str::to_owned).collect();
+            names.sort_unstable();
+            names
+        };
+        return same(&sorted(&ours), &sorted(&peer.output()?));
+    }
     if row.work == Work::Extract {
         return same(&extracted(&row.veritar(store), store)?, &extracted(peer, store)?);
     }
     let report = Report::of(store, row.work, row.input)?;
     let theirs = String::from_utf8(peer.output()?)?;
     match row.work {
-        Work::Names | Work::Judge => {
+        Work::Names | Work::Judge | Work::UsualCheck(_) => {
             let ours = veritar(store, &["list", "--format", "names"], row.input).output()?;
             let ours = String::from_utf8(ours)?;
             same(&ours.lines().collect::<Vec<_>>(), &theirs.lines().collect::<Vec<_>>())?;
@@ -37,7 +47,7 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
         }
         Work::TestZip => report.has(theirs.lines().filter(|line| line.trim_start().starts_with("testing:")).count())?,
         Work::CheckFile => same(&[report.file.as_deref()], &[theirs.split(' ').next()])?,
-        Work::BackUp(_) | Work::Extract => {}
+        Work::BackUp(_) | Work::BackUpFiles | Work::Extract => {}
     }
     if row.input.is_large() && row.input != Input::Large {
         store.make(Input::Large)?;
@@ -85,7 +95,7 @@ impl Report {
     fn of(store: &Store, work: Work, input: Input) -> Result<Self, Box<dyn Error>> {
         let rules: &[&str] = match work {
             Work::Judge => &[],
-            Work::Defaults | Work::TestZip | Work::CheckFile => &["--allow-unknown"],
+            Work::Defaults | Work::TestZip | Work::CheckFile | Work::UsualCheck(_) => &["--allow-unknown"],
             Work::NoRules => &["--rules", "none"],
             _ => &["--rules", BY_PATH],
         };

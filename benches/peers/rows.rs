@@ -19,6 +19,10 @@ pub(crate) struct Row {
 pub(crate) enum Work {
     /// Lists the names of the members.
     Names,
+    /// veritar verifies with this option for its report. The other programs only list the members, as most people do.
+    UsualCheck(&'static str),
+    /// Packs and compresses a tree, syncs the archive and checks it.
+    BackUpFiles,
     /// Hashes all members. veritar also checks the layers and a minimal rule set.
     Members,
     /// The same, but veritar also hashes the archive itself.
@@ -63,6 +67,17 @@ const fn row(name: &'static str, input: Input, work: Work) -> Row {
 }
 
 pub(crate) const ROWS: &[Row] = &[
+    row("quiet-plain", Input::Large, Work::UsualCheck("--quiet")),
+    row("quiet-many", Input::Many, Work::UsualCheck("--quiet")),
+    row("quiet-gz", Input::Gzip, Work::UsualCheck("--quiet")),
+    row("quiet-zst", Input::Zstd, Work::UsualCheck("--quiet")),
+    row("quiet-gpg", Input::Gpg, Work::UsualCheck("--quiet")),
+    row("full-plain", Input::Large, Work::UsualCheck("--format=json")),
+    row("full-many", Input::Many, Work::UsualCheck("--format=json")),
+    row("full-gz", Input::Gzip, Work::UsualCheck("--format=json")),
+    row("full-zst", Input::Zstd, Work::UsualCheck("--format=json")),
+    row("full-gpg", Input::Gpg, Work::UsualCheck("--format=json")),
+    row("backup-files", Input::SystemTree, Work::BackUpFiles),
     row("json", Input::Files(Tree::Json), Work::Defaults),
     row("json-no-rules", Input::Files(Tree::Json), Work::NoRules),
     row("notes", Input::Files(Tree::Notes), Work::Defaults),
@@ -113,6 +128,11 @@ impl Row {
     pub(crate) fn veritar<'a>(&self, store: &'a Store) -> Job<'a> {
         let work: &[&str] = match self.work {
             Work::Names => &["list", "--format", "names"],
+            Work::UsualCheck(report) => &["verify", "--allow-unknown", report],
+            Work::BackUpFiles => {
+                let options = ["backup", "files", "--to", TARGET, "--unencrypted", "--quiet"];
+                return veritar(store, &options, self.input).into_folder(TARGET);
+            }
             Work::Members => &[&["verify", "--rules", BY_PATH], MEMBERS_ALONE].concat(),
             Work::MembersAndFile => &["verify", "--rules", BY_PATH],
             Work::Defaults | Work::TestZip => &["verify", "--allow-unknown"],
@@ -132,6 +152,12 @@ impl Row {
         let mtree = |from| vec!["bsdtar", "-cf", "-", "--format=mtree", "--options=mtree:sha256", from];
         let lines: Vec<Vec<&str>> = match self.work {
             Work::BackUp(sealed) => return vec![pack(store, sealed)],
+            Work::UsualCheck(_) => return usual_checks(store, self.input),
+            Work::BackUpFiles => {
+                let to = format!("{TARGET}/peer.tar.zst");
+                let script = format!("tar -c {file} | zstd -T0 > {to} && sync {to} && zstd -dc {to} | tar -t");
+                return vec![Job::new(store).into_folder(TARGET).pipe(&["sh", "-c", &script])];
+            }
             Work::Names => vec![vec!["tar", "-tf", file], vec!["bsdtar", "-tf", file]],
             Work::Members | Work::MembersAndFile | Work::Defaults | Work::NoRules => vec![mtree(&from)],
             Work::CheckFile => vec![vec!["openssl", "sha256", "-r", file]],
@@ -158,6 +184,17 @@ impl Row {
             jobs.push(Job::new(store).pipe(&["igzip", "-dc", file]).pipe(&mtree("@-")));
         }
         jobs
+    }
+}
+
+fn usual_checks(store: &Store, input: Input) -> Vec<Job<'_>> {
+    let file = input.file();
+    let listed = |first: &[&str]| Job::new(store).pipe(first).pipe(&["tar", "-t"]);
+    match input {
+        Input::Gzip => vec![Job::new(store).pipe(&["tar", "-tzf", file]), listed(&["igzip", "-dc", file])],
+        Input::Zstd => vec![listed(&["zstd", "-dc", file])],
+        Input::Gpg => vec![listed(&decrypt(input))],
+        _ => vec![listed(&["cat", file])],
     }
 }
 

@@ -83,6 +83,8 @@ pub(crate) enum Input {
     Ucp,
     /// A folder with registry storage; the blobs are the members of `large.tar`.
     Storage,
+    /// A folder with the members of `system.tar`.
+    SystemTree,
     /// A plain tar with many files.
     Files(Tree),
     /// An SQL dump that is neither compressed nor in an archive.
@@ -105,6 +107,7 @@ impl Input {
             Self::Zip => "large.zip",
             Self::Ucp => "ucp.tar.gpg",
             Self::Storage => "storage",
+            Self::SystemTree => "system",
             Self::Files(Tree::Json) => "json.tar",
             Self::Files(Tree::Notes) => "notes.tar",
             Self::Files(Tree::System) => "system.tar",
@@ -118,7 +121,13 @@ impl Input {
     fn wrapper(self, octets: u32) -> Option<Wrapper> {
         let gpg = |deflated, piped| Some(Wrapper::Gpg(Gpg { deflated, piped, octets }));
         match self {
-            Self::Large | Self::Many | Self::GoLengths | Self::Storage | Self::Files(_) | Self::Sql(_) => None,
+            Self::Large
+            | Self::Many
+            | Self::GoLengths
+            | Self::Storage
+            | Self::SystemTree
+            | Self::Files(_)
+            | Self::Sql(_) => None,
             Self::Gzip => Some(Wrapper::Gzip),
             Self::Zstd => Some(Wrapper::Zstd),
             Self::Xz => Some(Wrapper::Xz),
@@ -132,16 +141,20 @@ impl Input {
 
     /// Whether the archive has the members of `large.tar`.
     pub(crate) fn is_large(self) -> bool {
-        !matches!(self, Self::Many | Self::Ucp | Self::Storage | Self::Files(_) | Self::Sql(_))
+        !matches!(self, Self::Many | Self::Ucp | Self::Storage | Self::SystemTree | Self::Files(_) | Self::Sql(_))
     }
 
     pub(crate) fn is_encrypted(self) -> bool {
         matches!(self.program(), Some("gpg" | "age"))
     }
 
-    /// The program required to generate the input.
+    /// The program required to generate or to pack the input.
     pub(crate) fn program(self) -> Option<&'static str> {
-        if self == Self::GoLengths { Self::OneLength.program() } else { self.wrapper(0)?.program() }
+        match self {
+            Self::GoLengths => Self::OneLength.program(),
+            Self::SystemTree => Self::Zstd.program(),
+            _ => self.wrapper(0)?.program(),
+        }
     }
 }
 
@@ -189,6 +202,7 @@ impl Store {
         }
         match input {
             Input::Large | Input::Many | Input::Storage | Input::Files(_) | Input::Sql(_) => {}
+            Input::SystemTree => self.make(Input::Files(Tree::System))?,
             Input::GoLengths => self.make(Input::OneLength)?,
             Input::Ucp => {
                 let backup = ucp::backup(&self.folder, self.scale.database_bytes)?;
@@ -203,6 +217,9 @@ impl Store {
             (Input::Ucp, Some(wrapper)) => wrapper.wrap(&self.folder, ucp::PLAIN, &part)?,
             (_, Some(wrapper)) => wrapper.wrap(&self.folder, Input::Large.file(), &part)?,
             (Input::GoLengths, _) => framing::reframe(&self.folder.join(Input::OneLength.file()), &to)?,
+            (Input::SystemTree, _) => {
+                tar::Archive::new(File::open(self.folder.join(Input::Files(Tree::System).file()))?).unpack(&to)?;
+            }
             (Input::Storage, _) => storage::write(&to, shapes::large(self.scale.large))?,
             (Input::Files(tree), _) => {
                 tree.write(BufWriter::new(File::create(&to)?), self.file_count(tree))?.flush()?

@@ -11,6 +11,10 @@ use veritar_verify::{Outcome, VerifyOptions};
 
 use crate::receipts::{self, SeriesMember};
 
+/// Explains an age that the name of the archive seems to contradict.
+pub(crate) const DATED_BY_CONTENT: &str =
+    "; its content or receipt states that time, although its name has a later date";
+
 /// The maximum age of backups, and the archives that it does not apply to.
 #[derive(Debug)]
 pub struct Freshness {
@@ -71,6 +75,10 @@ impl Freshness {
             }
             None => "the backup has no date, so its age is unknown".to_owned(),
         };
+        let named = path.file_name().and_then(date_in);
+        if plausible(outcome.backup_time()).zip(named).is_some_and(|(made, named)| named.start.as_second() > made) {
+            message.push_str(DATED_BY_CONTENT);
+        }
         if is_misdated {
             message.push_str("; a date in the future was ignored, so check the name of the file and the clock");
         }

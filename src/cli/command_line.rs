@@ -108,8 +108,7 @@ pub(super) enum Command {
     Status(status::StatusArgs),
     /// Show, join or end the series of backups in a directory
     ///
-    /// A series is the sequence of archives that one backup job writes. Use this command after you have replaced or
-    /// renamed a machine, or changed the passphrase of a backup.
+    /// Use this command after you have replaced or renamed a machine, or changed the passphrase of a backup.
     Series(series::SeriesArgs),
     /// Delete old archives according to the --keep options
     ///

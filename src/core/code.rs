@@ -507,7 +507,7 @@ codes! {
         "the last record repeats earlier bytes",
         "Old tar programs did not clear their buffer, so a copy of earlier bytes follows the end-of-archive marker. No member is lost.",
         "No action is needed.";
-    TAR_UNMARKED_END = "tar/unmarked-end", Warning(Routine), Fail,
+    TAR_UNMARKED_END = "tar/unmarked-end", Warning(Loss), Fail,
         "the program that wrote the archive did not mark its end",
         "The headers have the form of the tar of Coherent, which wrote no end-of-archive marker. Nothing can show whether further members followed.",
         "Check that the archive has all the files you expect.";

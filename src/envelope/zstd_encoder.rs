@@ -26,6 +26,16 @@ impl<W: Write> ZstdEncoder<W> {
         Ok(Self { context, buffer: vec![0; CCtx::out_size()], out })
     }
 
+    /// Compresses on other threads. The output is the same for any number of them. Call this before the first write.
+    pub fn on_threads(mut self, threads: usize) -> io::Result<Self> {
+        /// More threads would wait for the one that reads, and each holds several windows of data.
+        const MAX_THREADS: u32 = 8;
+
+        let threads = u32::try_from(threads).unwrap_or(MAX_THREADS).clamp(1, MAX_THREADS);
+        self.context.set_parameter(CParameter::NbWorkers(threads)).map_err(zstd_error)?;
+        Ok(self)
+    }
+
     /// Ends the frame and returns the inner writer.
     pub fn finish(mut self) -> io::Result<W> {
         loop {

@@ -95,7 +95,11 @@ fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Verification, decidin
 /// The output could not be written.
 pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
     if !summary.warnings.is_empty() {
-        let warnings = summary.warnings.iter().map(|(title, archives)| format!("{title} ({archives})"));
+        let is_terminal = out.width().is_some();
+        let warnings = summary.warnings.iter().map(|((title, code), archives)| match is_terminal {
+            true => format!("{title} ({archives}) [{code}]"),
+            false => format!("{title} ({archives})"),
+        });
         out.prose("warnings: ", &warnings.collect::<Vec<_>>().join(", "))?;
     }
     out.headline(&format!("{} ", text::styled_verdict(summary.overall())), &text::count_archives(summary))

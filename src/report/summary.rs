@@ -22,8 +22,8 @@ pub struct Summary {
     pub unknown: usize,
     /// The number of verdicts that are about a directory without archives.
     pub empty_directories: usize,
-    /// Maps the title of each kind of warning to the number of archives that have it.
-    pub warnings: BTreeMap<&'static str, usize>,
+    /// Maps the title and code of each kind of warning to the number of archives that have it.
+    pub warnings: BTreeMap<(&'static str, &'static str), usize>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -60,9 +60,9 @@ impl Summary {
             self.unknown += 1;
         }
         let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
-        let titles: BTreeSet<&'static str> = warnings.map(|finding| finding.code.title).collect();
-        for title in titles {
-            *self.warnings.entry(title).or_default() += 1;
+        let kinds: BTreeSet<_> = warnings.map(|finding| (finding.code.title, finding.code.id)).collect();
+        for kind in kinds {
+            *self.warnings.entry(kind).or_default() += 1;
         }
     }
 

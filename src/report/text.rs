@@ -563,5 +563,12 @@ pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
         out.prose("severity  ", &format!("{severity}; if set to error, {effect}"))?;
     }
     out.prose("why       ", code.why)?;
-    out.prose("fix       ", code.fix)
+    out.prose("fix       ", code.fix)?;
+    if code.severity == Severity::Warning || (code.severity == Severity::Error && !code.is_fixed()) {
+        let id = code.id;
+        let advice =
+            format!("Add `--severity {id}=info`, or `\"{id}\" = \"info\"` under `[severity]` in the configuration.");
+        out.prose("silence   ", &advice)?;
+    }
+    Ok(())
 }

@@ -10,6 +10,7 @@ use std::collections::HashMap;
 
 use veritar_core::to_usize;
 
+use crate::leading_bytes::ByteSet;
 use crate::pattern::Component;
 
 /// Up to this many components are tested one after the other, which is faster than any look-up.
@@ -92,8 +93,9 @@ impl ByteIndex {
         let mut index = Self { by_first: [0; BYTE_CLASSES], by_last: [0; BYTE_CLASSES] };
         for (position, component) in components.iter().enumerate() {
             let (prefix, suffix) = component.affixes();
-            set_bit(&mut index.by_first, prefix.first(), position);
-            set_bit(&mut index.by_last, suffix.last(), position);
+            let (first, last) = component.outer_bytes();
+            set_bit(&mut index.by_first, prefix.first(), first, position);
+            set_bit(&mut index.by_last, suffix.last(), last, position);
         }
         index
     }
@@ -107,11 +109,16 @@ impl ByteIndex {
 }
 
 fn class_of(byte: &u8) -> usize {
-    usize::from(*byte) % BYTE_CLASSES
+    // Digits are moved to the rows of capital letters, which are much rarer in names than small ones.
+    usize::from(if byte.is_ascii_digit() { byte ^ 0x20 } else { *byte }) % BYTE_CLASSES
 }
 
-/// Sets the bit at `position` in the row of the `required` byte, or in all rows if no byte is required.
-fn set_bit(rows: &mut [u64], required: Option<&u8>, position: usize) {
+/// Sets the bit at `position` in the row of the `required` byte, or else in those of all `allowed` bytes.
+fn set_bit(rows: &mut [u64], required: Option<&u8>, allowed: ByteSet, position: usize) {
+    if let (None, ByteSet::Ascii(_)) = (required, allowed) {
+        let bytes = (0..0x80).filter(|byte| allowed.contains(*byte));
+        return bytes.for_each(|byte| set_bit(rows, Some(&byte), allowed, position));
+    }
     let selected = match required.map(class_of) {
         Some(class) => rows.get_mut(class..=class).unwrap_or_default(),
         None => rows,

@@ -388,8 +388,9 @@ fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
         true => "The problem affects only this file.",
         false => "The outer archive is intact, so this member already had the problem when it was archived.",
     };
-    let advice =
-        if finding.code.on_error == code::OnError::Fail { "Replace it at its source." } else { finding.code.fix };
+    // A dump with a stray line can still be used.
+    let is_lost = finding.code.on_error == code::OnError::Fail && finding.code != &code::SQL_MESSAGE;
+    let advice = if is_lost { "Replace it at its source." } else { finding.code.fix };
     finding.fix = Some(format!(
         "{situation} {advice} If the problem does not matter, as with test data, use `--skip-content {pattern}`."
     ));

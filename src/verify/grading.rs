@@ -73,7 +73,7 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<It
         if finding.severity != Severity::Error || is_unread {
             return finding.with_severity(Severity::Info);
         }
-        if is_damage {
+        if is_damage && finding.code != &code::SQL_MESSAGE {
             let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
             finding.fix = Some(fix.to_owned());
         }

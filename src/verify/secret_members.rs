@@ -13,6 +13,7 @@ pub(crate) struct SecretMembers {
     path: Vec<u8>,
     secrets: Secrets,
     max_listed: u64,
+    pub(crate) is_skipped: bool,
 }
 
 impl SecretMembers {
@@ -28,7 +29,9 @@ impl SecretMembers {
     }
 
     pub(crate) fn data(&mut self, bytes: &[u8]) {
-        self.scanner.update(bytes);
+        if !self.is_skipped {
+            self.scanner.update(bytes);
+        }
     }
 
     pub(crate) fn hole(&mut self, bytes: u64) {
@@ -43,6 +46,9 @@ impl SecretMembers {
     /// Ends the current member, and returns its path if it has a secret. A truncated member is reported like any other,
     /// because a partial secret also matters.
     pub(crate) fn end(&mut self) -> Option<&[u8]> {
+        if self.is_skipped {
+            return None;
+        }
         let what = self.scanner.finish();
         if what.is_empty() {
             return None;

@@ -88,7 +88,9 @@ fn read_directory(
 ) -> Result<ReadArchive, Error> {
     let mut read = directory.read(&archive.lists, &archive.exclusions, |packed, needs_digests| {
         let member_digests = if needs_digests { MemberDigests::Keep } else { member_digests };
-        read_without_sidecars(packed.surveyed(archive.survey.clone()), options, secrets, member_digests)
+        let mut options = options.clone();
+        options.read.hashes.sha256 |= needs_digests && !options.read.hashes.any();
+        read_without_sidecars(packed.surveyed(archive.survey.clone()), &options, secrets, member_digests)
     })?;
 
     if !archive.records.is_empty() {

@@ -173,7 +173,8 @@ fn detect_archive(head: &[u8], required: RequiredHeader) -> Option<ContentKind> 
 /// Recognises a zip archive that may be a backup. Countless formats of documents and packages are zip files too, so
 /// the name decides, unless the user has named the file.
 fn detect_zip(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_name: bool) -> Option<ContentKind> {
-    if !is_zip_start(head) {
+    // The first of several parts would look truncated.
+    if !is_zip_start(head) || name.has_inner_suffix(&["z01"]) {
         return None;
     }
     let may_be_backup = match origin {

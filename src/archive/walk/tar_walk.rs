@@ -11,7 +11,7 @@ use veritar_envelope::Format;
 use veritar_io::{CHUNK_BYTES, Source, prefetch};
 
 use super::damage::{DamageContext, DamagedFrame};
-use super::leftovers::{LOOKAHEAD_BYTES, MAX_RECORD_BYTES, RecentBytes};
+use super::leftovers::{LARGE_FILE_BYTES, LOOKAHEAD_BYTES, MAX_RECORD_BYTES, RecentBytes, is_intact_with_leftovers};
 use super::sink::{MemberAction, Segment, Sink};
 use crate::tar::{
     Anomaly, AnomalyKind, BLOCK_BYTES, ByteCounts, Dumpdir, EndMarker, ExtensionKind, Frame, Member, Parser, RawHeader,
@@ -78,7 +78,10 @@ pub fn walk_salvaged_tar(
     options: WalkOptions<'_>,
     sink: &mut dyn Sink,
 ) -> io::Result<WalkSummary> {
-    walk_with(Parser::new(options.limits).salvaging_whole_input(), source, options, sink)
+    // Looking ahead would take the headers among the leftovers of an intact archive for members.
+    let parser = Parser::new(options.limits);
+    let is_intact = source.shared_bytes().is_some_and(|tar| is_intact_with_leftovers(tar, options));
+    walk_with(if is_intact { parser } else { parser.salvaging_whole_input() }, source, options, sink)
 }
 
 /// Like [`walk_tar`], but for a tar without a regular end. See [`Parser::with_open_end`].
@@ -223,14 +226,14 @@ impl Walk {
                 Step::Frame { frame: Frame::Payload(bytes), .. } => {
                     self.report_anomalies(parser, sink);
                     // A payload that is skipped and lies within `input` needs no call of the source.
-                    let is_skipped = self.action == MemberAction::Skip && self.dumpdir.is_none();
+                    let is_skipped =
+                        self.action == MemberAction::Skip && self.dumpdir.is_none() && self.recent.is_none();
                     let buffered = match usize::try_from(bytes) {
                         Ok(length) if is_skipped && length <= rest.len() => length,
                         _ => return (consumed, Next::Payload(bytes)),
                     };
                     parser.advance(bytes);
                     sink.segment(&Segment { offset, bytes, kind: "payload" });
-                    self.remember(rest, buffered);
                     consumed += buffered;
                 }
                 Step::Frame { frame: Frame::Hole(bytes), .. } => {
@@ -359,6 +362,11 @@ impl Walk {
         bytes: u64,
         sink: &mut dyn Sink,
     ) -> io::Result<()> {
+        if let (Some(start), Some(recent)) = (self.archive_start, &mut self.recent)
+            && bytes >= LARGE_FILE_BYTES
+        {
+            recent.begin_large_file(parser.offset() - start, source.peek(MAX_RECORD_BYTES)?);
+        }
         let mut missing = bytes;
         if self.action == MemberAction::Skip && self.dumpdir.is_none() {
             let kept = if self.recent.is_some() { MAX_RECORD_BYTES as u64 } else { 0 };

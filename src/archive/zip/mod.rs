@@ -18,7 +18,7 @@ pub(crate) use comparison::ReadMembers;
 pub(crate) use directory::{Directory, EntryPlace, MAX_END_BYTES};
 pub(crate) use metadata::Metadata;
 pub(crate) use records::{
-    CentralEntry, Descriptor, End, LocalHeader, Record, SINGLE_PART, Sums, WRAP, first_snapshot, is_zip_start,
+    CentralEntry, Descriptor, End, LocalHeader, Record, Sums, WRAP, first_snapshot, is_zip_start, without_split_marker,
 };
 pub(crate) use remains::Remains;
 pub use remains::is_damaged_or_intact_zip;

@@ -12,9 +12,6 @@ const ZIP64_FIELD: u16 = 0x0001;
 /// Programs without zip64 store sizes and offsets modulo this number. Such a value is called *wrapped*.
 pub(crate) const WRAP: u64 = 1 << 32;
 
-/// This precedes the first member if the archive was to be split, but fitted into one part.
-pub(crate) const SINGLE_PART: &[u8] = b"PK00";
-
 const ENCRYPTED_FLAG: u16 = 1;
 const DESCRIPTOR_FLAG: u16 = 1 << 3;
 
@@ -80,9 +77,14 @@ impl Record {
     }
 }
 
+/// Removes the marker with which an archive begins that was to be split, even if it fitted into one part.
+pub(crate) fn without_split_marker(head: &[u8]) -> &[u8] {
+    head.strip_prefix(b"PK00").or_else(|| head.strip_prefix(ZIP_DESCRIPTOR)).unwrap_or(head)
+}
+
 /// Whether `head` begins a zip archive, which may be empty.
 pub(crate) fn is_zip_start(head: &[u8]) -> bool {
-    let head = head.strip_prefix(SINGLE_PART).unwrap_or(head);
+    let head = without_split_marker(head);
     let has_signature = matches!(Record::of(head), Some(Record::LocalHeader | Record::End));
     // Text can begin with a signature, but it lacks the small numbers that follow in a real record.
     has_signature && head.iter().take(Record::End.fixed_bytes()).any(|byte| *byte == 0)

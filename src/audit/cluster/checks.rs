@@ -18,6 +18,7 @@ use super::history::History;
 use super::images;
 use super::selection::{self, Candidates};
 use crate::cluster::BackupSet;
+use crate::freshness::DATED_BY_CONTENT;
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
@@ -376,6 +377,11 @@ impl<'a> SetChecks<'a> {
             let mut message = format!("{title}: {} is {} old", name(record), human_duration(age.as_secs()));
             if self.options.max_age.is_none() {
                 message += &format!(", but its schedule allows {}", human_duration(max_age.as_secs()));
+            }
+            if record.made.is_some()
+                && veritar_history::date_in(record.file_name()).is_some_and(|named| named.start > latest)
+            {
+                message += DATED_BY_CONTENT;
             }
             self.add(&code::AUDIT_TOO_OLD, message);
         } else if let Some(missed) = schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {

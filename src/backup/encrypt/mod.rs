@@ -104,6 +104,15 @@ impl ArchiveEncoding {
     /// # Errors
     /// Fails without writing anything if the options are invalid. Also fails if `out` cannot be written.
     pub fn encoder<W: Write + Send + 'static>(&self, out: W) -> Result<ArchiveEncoder<W>, EncryptError> {
+        self.encoder_on_threads(out, 1)
+    }
+
+    /// Like [`Self::encoder`], with this many threads for zstd.
+    pub(crate) fn encoder_on_threads<W: Write + Send + 'static>(
+        &self,
+        out: W,
+        threads: usize,
+    ) -> Result<ArchiveEncoder<W>, EncryptError> {
         self.compression.check()?;
         let keys = self.encryption.as_ref().map(MessageKeys::new).transpose()?;
 
@@ -121,7 +130,8 @@ impl ArchiveEncoding {
                 Compressor::Gzip(Box::new(gzip))
             }
             Compression::Zstd(level) => {
-                Compressor::Zstd(ZstdEncoder::new(encryptor, level).map_err(EncryptError::Write)?)
+                let zstd = ZstdEncoder::new(encryptor, level).and_then(|zstd| zstd.on_threads(threads));
+                Compressor::Zstd(zstd.map_err(EncryptError::Write)?)
             }
         });
         Ok(encoder)

@@ -10,7 +10,7 @@ use super::chain::ChainWatch;
 use super::succession::{assume_passed, identify_secrets, latest_good};
 use super::{BackupOptions, BackupResult, InspectedBackup};
 use crate::context::BackupContext;
-use crate::encrypt::ArchiveEncoding;
+use crate::encrypt::{ArchiveEncoding, Compression};
 use crate::error::BackupError;
 use crate::product::Inspection;
 use crate::publish::{ArchiveWriter, PendingArchive, Pruner, PublishError, TargetDirectory};
@@ -47,6 +47,15 @@ pub(super) fn prepare(
     result.receipt.archive = options.file_name(&inspection.name, inspection, &encoding);
     identify_secrets(&mut result.receipt, inspection, series, pruner, options)?;
 
+    // The estimate is for the uncompressed data. An upload needs it all the same, to choose the size of its parts.
+    if encoding.compression != Compression::None && options.target.directory().is_some() {
+        let compression = encoding_info(&encoding, inspection.format).compression;
+        let is_alike = |latest: &&Receipt| latest.sealed.as_ref().is_some_and(|old| old.compression == compression);
+        let latest = latest_good(series, &result.receipt).filter(is_alike);
+        inspection.expected_bytes =
+            inspection.expected_bytes.zip(latest).and_then(|(bytes, latest)| compressed_like(latest, bytes));
+    }
+
     // If the product cannot estimate its size, the archive is probably as large as the latest one.
     let probable_bytes = inspection.expected_bytes.or(latest_good(series, &result.receipt).map(|latest| latest.bytes));
     if directory.lacks_space_for(probable_bytes.unwrap_or(0)) {
@@ -81,6 +90,13 @@ pub(super) fn prepare(
     }
     let chain = ChainWatch::begin(receipt, inspection, series, directory)?;
     Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify, chain })
+}
+
+/// Returns the size of `bytes` if they compress as well as the content of the `latest` archive, but no more than the
+/// size of that archive, because new data may compress much better.
+fn compressed_like(latest: &Receipt, bytes: u64) -> Option<u64> {
+    let scaled = (u128::from(bytes) * u128::from(latest.bytes)).checked_div(latest.content_size()?.into())?;
+    Some(u64::try_from(scaled).ok()?.min(latest.bytes))
 }
 
 /// Returns the receipt of the latest archive that still exists, and whose size can be compared with that of the new

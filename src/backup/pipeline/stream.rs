@@ -105,19 +105,19 @@ fn write(
     verifier: VerifierInput,
     write_archive: impl FnOnce(&mut dyn Write) -> Result<ProductReport, BackupError>,
 ) -> Result<(ProductReport, WrittenArchive), BackupError> {
-    let encoding = options.encoding;
+    let (encoding, threads) = (options.encoding, options.verify.read.threads);
     let stop = Arc::clone(options.stop);
     match options.verified {
         VerifiedBytes::AsWritten => {
             let tee = Tee { out: writer, verifier, stop };
-            let mut encoder: ArchiveEncoder<Tee<ArchiveWriter>> = encoding.encoder(tee)?;
+            let mut encoder: ArchiveEncoder<Tee<ArchiveWriter>> = encoding.encoder_on_threads(tee, threads)?;
             let report = write_archive(&mut encoder)?;
             let Tee { out, verifier, .. } = encoder.finish().map_err(write_error)?;
             drop(verifier);
             Ok((report, out.finish()?))
         }
         VerifiedBytes::BeforeEncryption => {
-            let mut tee = Tee { out: encoding.encoder(writer)?, verifier, stop };
+            let mut tee = Tee { out: encoding.encoder_on_threads(writer, threads)?, verifier, stop };
             let report = write_archive(&mut tee)?;
             let Tee { out, verifier, .. } = tee;
             drop(verifier);

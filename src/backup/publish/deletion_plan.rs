@@ -82,13 +82,16 @@ impl Inventory {
         self.decisions.ids(self.archives.iter().map(|stored| &stored.receipt))
     }
 
-    /// Returns the archives of a series, oldest first. Archives of other machines, of clones and of other entries of a
-    /// backup plan belong to other series, so they cannot be witnesses in this series.
-    fn archives_of(&self, series: &SeriesId) -> Vec<&StoredArchive> {
-        let in_series = self.archives.iter().zip(self.ids()).filter(|(_, id)| id == series);
-        let mut archives: Vec<&StoredArchive> = in_series.map(|(archive, _)| archive).collect();
-        archives.sort_by_key(|archive| archive.receipt.order_in_series());
-        archives
+    /// Returns the positions in `archives` of each series, oldest first. Archives of other machines, of clones and of
+    /// other entries of a backup plan belong to other series, so they cannot be witnesses for each other.
+    pub(super) fn positions(&self) -> BTreeMap<SeriesId, Vec<usize>> {
+        let mut all: Vec<_> = self.archives.iter().enumerate().zip(self.ids()).collect();
+        all.sort_by_key(|((_, archive), _)| archive.receipt.order_in_series());
+        let mut positions: BTreeMap<SeriesId, Vec<usize>> = BTreeMap::new();
+        for ((position, _), series) in all {
+            positions.entry(series).or_default().push(position);
+        }
+        positions
     }
 }
 
@@ -134,12 +137,23 @@ pub fn plan_deletions<'i>(
     policy: &Retention,
     selection: JobSelection,
 ) -> DeletionPlan<'i> {
+    plan_at(inventory, series, &inventory.positions().remove(series).unwrap_or_default(), policy, selection)
+}
+
+/// Like [`plan_deletions`], for a caller that has the [`Inventory::positions`] of the series.
+pub(super) fn plan_at<'i>(
+    inventory: &'i Inventory,
+    series: &SeriesId,
+    positions: &[usize],
+    policy: &Retention,
+    selection: JobSelection,
+) -> DeletionPlan<'i> {
     let mut plan = DeletionPlan::default();
     if *policy == Retention::default() {
         return plan;
     }
 
-    let archives = inventory.archives_of(series);
+    let archives: Vec<_> = positions.iter().filter_map(|position| inventory.archives.get(*position)).collect();
     let conditions = WitnessConditions::new(&archives, &inventory.decisions, series);
     let counted: Vec<&StoredArchive> = archives.iter().copied().filter(|archive| archive.is_counted()).collect();
     let receipts: Vec<&Receipt> = counted.iter().map(|archive| &archive.receipt).collect();
@@ -248,6 +262,7 @@ struct WitnessConditions<'a> {
     /// The receipts that have a baseline, oldest first.
     compared: Vec<&'a Receipt>,
     last_without_baseline: Vec<&'a Receipt>,
+    has_intact_archive: bool,
 }
 
 impl<'a> WitnessConditions<'a> {
@@ -272,7 +287,9 @@ impl<'a> WitnessConditions<'a> {
         let released = ReleasedSecrets::new(archives, decisions, series);
         let last_without_baseline = last_without_baseline(archives.iter().map(|archive| &archive.receipt));
         let jobs = Jobs::of(archives.iter().map(|archive| &archive.receipt));
-        Self { decisions, jobs, previous_hosts, released, compared: compared.collect(), last_without_baseline }
+        let has_intact_archive = archives.iter().any(|archive| archive.condition == ArchiveCondition::Intact);
+        let compared = compared.collect();
+        Self { decisions, jobs, previous_hosts, released, compared, last_without_baseline, has_intact_archive }
     }
 
     /// Returns the receipt that lists what `backup` lacks. An earlier release lists nothing, so its backups are assumed
@@ -288,6 +305,17 @@ impl<'a> WitnessConditions<'a> {
     /// Looks for a witness for `old` among `survivors`, which are the newer archives that are kept, newest first.
     /// `chain` is the chain that `old` belongs to, which shows which data a witness must have.
     fn find_witness<'i>(&self, old: &Receipt, chain: &Chain<'_>, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
+        // The newest archive usually is a witness, so the others need not be compared with every old one. Until it is
+        // read, only the intact ones could do better.
+        let newest = self.search(old, chain, survivors.get(..1).unwrap_or_default());
+        match newest {
+            WitnessSearch::Found(_) => newest,
+            WitnessSearch::NeedsCheck(_) if !self.has_intact_archive => newest,
+            _ => self.search(old, chain, survivors),
+        }
+    }
+
+    fn search<'i>(&self, old: &Receipt, chain: &Chain<'_>, survivors: &[&'i StoredArchive]) -> WitnessSearch<'i> {
         let mut candidates = survivors.to_vec();
 
         // All survivors are newer than `old` by their sequence numbers. A witness must also be newer by its time,

@@ -10,12 +10,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Instant;
 
 use veritar_core::escaped_path;
 use veritar_history::document::{Receipt, SeriesId};
 
 use super::chains::chains;
-use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_deletions};
+use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_at};
 use super::files::Files;
 use super::job_policy::JobSelection;
 use super::keep::{KeepReason, Retention};
@@ -108,6 +109,24 @@ impl Pruner {
         self.run(self.mode, None, JobSelection::All, |_| Some(series.clone()))
     }
 
+    /// Like [`Self::prune`] for one series after another. The receipts are read again only once that takes a small part
+    /// of the time, because an object store has no lock, and a hold may be set while large archives are checked.
+    pub fn prune_each<'a>(&'a mut self, series: &'a [SeriesId]) -> impl Iterator<Item = Expired> + 'a {
+        /// The receipts are used for this many times as long as it took to read them.
+        const REUSE_FACTOR: u32 = 10;
+
+        let mut known: Option<(Instant, BTreeMap<SeriesId, Vec<usize>>, Inventory)> = None;
+        series.iter().map(move |series| {
+            let now = Instant::now();
+            if known.as_ref().is_none_or(|(expiry, ..)| now > *expiry) {
+                let inventory = self.inventory(self.mode).ok();
+                known = inventory.map(|all| (now + now.elapsed() * REUSE_FACTOR, all.positions(), all));
+            }
+            let Some((_, positions, inventory)) = &mut known else { return self.prune(series) };
+            self.settle(inventory, series, &positions.remove(series).unwrap_or_default(), JobSelection::All, self.mode)
+        })
+    }
+
     /// Deletes the expired archives in the series of `published`, which this run has written and verified.
     pub(crate) fn prune_after(&mut self, published: &Receipt) -> Expired {
         self.checked.insert(published.archive.clone(), ArchiveCondition::Intact);
@@ -158,7 +177,7 @@ impl Pruner {
         self.run(mode, Some(next), JobSelection::Newest, |inventory| inventory.series_of(NEXT_ARCHIVE))
     }
 
-    /// Applies the policy to the series that `select` chooses, and reads archives until the plan needs no more checks.
+    /// Applies the policy to the series that `select` chooses.
     fn run(
         &mut self,
         mode: Mode,
@@ -177,10 +196,22 @@ impl Pruner {
         };
         inventory.archives.extend(next);
         let Some(series) = select(&inventory) else { return Expired::default() };
+        let positions = inventory.positions().remove(&series).unwrap_or_default();
+        self.settle(&mut inventory, &series, &positions, jobs, mode)
+    }
 
+    /// Reads archives until the plan for a series needs no more checks, and applies it.
+    fn settle(
+        &mut self,
+        inventory: &mut Inventory,
+        series: &SeriesId,
+        positions: &[usize],
+        jobs: JobSelection,
+        mode: Mode,
+    ) -> Expired {
         // Each round settles the condition of one archive, so the loop ends.
         loop {
-            let plan = plan_deletions(&inventory, &series, &self.policy, jobs);
+            let plan = plan_at(inventory, series, positions, &self.policy, jobs);
             let Some(receipt) = plan.to_check.first() else { return self.apply(&plan, mode) };
 
             let name = receipt.archive.clone();

@@ -148,6 +148,10 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         let since =
             if series.failures_since > 1 { format!(" ({} since then)", series.failures_since) } else { String::new() };
         rows.push(("failed", format!("{}{since}: {error}", ago(run.age_seconds))));
+        if series.last_good.is_none() && series.ended.is_none() {
+            let [directory, name] = [&series.folder, &series.name].map(|word| shell_quoted(word));
+            rows.push(("next", format!("if this job was a mistake, run `veritar series {directory} --end {name}`")));
+        }
     }
     rows
 }

@@ -28,7 +28,7 @@ Exit codes: 0 ready, 1 not ready, 3 undecided, 4 if an archive or a stored
 result could not be read.";
 
 #[derive(Debug, ClapArgs)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_arg("severity", |option| option.hide_short_help(false)))]
 pub(crate) struct Audit {
     /// Archives, directories or JSON reports
     ///
@@ -51,9 +51,8 @@ pub(crate) struct Audit {
     pub(crate) selection: SelectionArgs,
     /// Count other series for the verdict, next to a cluster
     ///
-    /// A series is the archives that one backup job writes over time. If there are backups of a cluster, veritar only
-    /// lists the other series by default. With this option, they must be ready too, and the report has their restore
-    /// steps. They never make up for a missing backup of the cluster.
+    /// If there are backups of a cluster, veritar only lists the other series by default. With this option, they must
+    /// be ready too, and the report has their restore steps. They never make up for a missing backup of the cluster.
     #[arg(long, help_heading = "Requirements", hide_short_help = true)]
     pub(crate) all_series: bool,
     /// Leave out a series of backups

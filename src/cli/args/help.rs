@@ -7,10 +7,10 @@ use clap::Command;
 /// The heading and the commands of each group.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Check backups", &["verify", "audit", "rehearse", "rules", "explain", "repair"]),
-    ("Look inside backups, and get files back", &["show", "list", "extract", "cat", "find", "diff", "restore-script"]),
+    ("Look inside backups, and get files back", &["show", "list", "extract", "cat", "find", "diff"]),
     ("Make backups", &["backup", "status", "prune", "series"]),
     ("Docker Swarm, UCP and DTR clusters", &["restore", "unlock-swarm", "job"]),
-    ("Set-up", &["config", "schema", "completions", "man"]),
+    ("Set-up", &["config", "completions", "man"]),
 ];
 
 /// Makes the help of `veritar` list its commands in groups, which clap cannot do by itself.
@@ -25,6 +25,8 @@ pub(crate) fn with_command_groups(veritar: Command) -> Command {
             let _ = writeln!(template, "  {literal}{:<13}{literal:#} {about}", command.get_name());
         }
     }
+    // These are only needed when a restore step or a page of the manual names them.
+    template += "\nFurther commands: restore-script, schema\n";
     let _ = write!(template, "\n{header}Options:{header:#}\n{{options}}{{after-help}}");
     veritar.help_template(template)
 }

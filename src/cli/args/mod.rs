@@ -77,7 +77,7 @@ pub(crate) struct CharsetArgs {
     /// Character set of member names that are not UTF-8
     ///
     /// Examples are latin1, cp850, koi8-r, shift_jis and gbk. With `auto`, veritar guesses the character set. To do so,
-    /// it must read the archive twice.
+    /// it must read the archive twice. `find --content` also reads text in this character set.
     #[arg(long, value_name = "NAME", value_parser = charset, hide_short_help = true)]
     pub(crate) charset: Option<CharsetChoice>,
 }
@@ -254,7 +254,8 @@ pub(crate) struct CheckArgs {
     pub(crate) rules_path: Vec<PathBuf>,
     /// Digests to compute for the members and the archive file [default: sha256]
     ///
-    /// Give `sha256`, `blake3` or `none`. To compute two digests, give `sha256,blake3`.
+    /// Give `sha256`, `blake3` or `none`. To compute two digests, give `sha256,blake3`. Without this option, `verify`
+    /// computes only the digests that a check or a report needs.
     #[arg(long, value_name = "NAMES", env = "VERITAR_HASH", help_heading = "Checks", hide_short_help = true)]
     pub(crate) hash: Option<String>,
     /// Digests to compute for the archive file [default: same as --hash]
@@ -267,9 +268,10 @@ pub(crate) struct CheckArgs {
     /// Fail on findings of this severity or higher [default: error]
     #[arg(long, value_name = "SEVERITY", env = "VERITAR_FAIL_ON", help_heading = "Checks", hide_short_help = true)]
     pub(crate) fail_on: Option<FailOn>,
-    /// Set the severity of a finding code to error, warning or info (repeatable)
+    /// Change a severity; CODE=info silences a warning
     ///
-    /// An example is `--severity rule/shrunk=warning`. You cannot lower an error about damage to the archive itself.
+    /// The severities are error, warning and info. An example is `--severity rule/shrunk=warning`, and the option can
+    /// be repeated. You cannot lower an error about damage to the archive itself.
     /// You can also set severities in the environment variable VERITAR_SEVERITY, as CODE=SEVERITY pairs separated by
     /// commas.
     #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Checks", hide_short_help = true)]

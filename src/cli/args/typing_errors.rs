@@ -21,6 +21,9 @@ const COMMANDS: [(&[&str], &str); 6] = [
 /// machine can see a command line.
 const PASSWORD_OPTION_PREFIX: &str = "--pass";
 
+/// The names that other programs have for the option that turns a warning off.
+const SILENCING_OPTIONS: [&str; 5] = ["--ignore", "--silence", "--suppress", "--disable", "--no-warn"];
+
 /// Adds a suggestion to the error about an unknown command or option.
 pub(crate) fn with_suggestion(mut error: clap::Error, words: &[std::ffi::OsString]) -> clap::Error {
     let typed = |kind| match error.get(kind) {
@@ -48,6 +51,13 @@ pub(crate) fn with_suggestion(mut error: clap::Error, words: &[std::ffi::OsStrin
         error.remove(ContextKind::Usage);
         let suggested = ContextValue::String("--passphrase-file".to_owned());
         error.insert(ContextKind::SuggestedArg, suggested);
+    } else if typed(ContextKind::InvalidArg).is_some_and(|option| SILENCING_OPTIONS.contains(&&*option))
+        && words.iter().any(|word| ["verify", "audit", "backup"].iter().any(|command| word == command))
+    {
+        error.remove(ContextKind::Usage);
+        error.remove(ContextKind::SuggestedArg);
+        let tip = "to silence a warning, use `--severity CODE=info`";
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     error
 }

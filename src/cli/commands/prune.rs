@@ -76,12 +76,10 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
             exit = worse(exit, Exit::Inconclusive);
         }
 
-        for series in history.series() {
-            known_series.insert(series.name.clone());
-            if !args.series.is_empty() && !args.series.contains(&series.name) {
-                continue;
-            }
-            let result = pruner.prune(&series);
+        let mut selected: Vec<SeriesId> = history.series().into_iter().collect();
+        known_series.extend(selected.iter().map(|series| series.name.clone()));
+        selected.retain(|series| args.series.is_empty() || args.series.contains(&series.name));
+        for (series, result) in selected.iter().zip(pruner.prune_each(&selected)) {
             if !result.warnings.is_empty() {
                 exit = worse(exit, Exit::InputOutput);
             }
@@ -89,7 +87,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
                 exit = worse(exit, Exit::Fail);
             }
             let mut out = output::standard();
-            let written = show(&mut out, &series, &result, args).and_then(|()| out.flush());
+            let written = show(&mut out, series, &result, args).and_then(|()| out.flush());
             written.map_err(|error| CliError::output(&error))?;
         }
 

@@ -15,7 +15,7 @@ use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::{Error, Verdict, Verification, VerifyOptions};
-use veritar_verify::{PathFilter, SurveyRequest};
+use veritar_verify::{HashAlgorithms, PathFilter, SurveyRequest};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
@@ -48,6 +48,7 @@ Examples:
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Print only the archives that do not pass")))]
+#[command(mut_arg("severity", |option| option.hide_short_help(false)))]
 // Only this command reads the setting. It must not weaken the check of a backup that veritar is about to publish.
 #[command(mut_arg("allow_unknown", |flag| flag.env("VERITAR_ALLOW_UNKNOWN").hide_env(true)))]
 pub(crate) struct Verify {
@@ -60,9 +61,7 @@ pub(crate) struct Verify {
     /// Fail if the newest backup is older than this
     ///
     /// Give a duration such as 26h or 8d. A number without a unit means days. In a directory, only the newest archive
-    /// of each series must be this recent. A series is the sequence of archives that one backup job writes. The receipt
-    /// of an archive names its series. Archives without receipts form a series if their names differ only in date or
-    /// version.
+    /// of each series must be this recent.
     ///
     /// `verify --max-age` reads every archive. `veritar status` is faster, because it reads only the receipts that
     /// `veritar backup` writes. `veritar audit` also notices lost data. The environment variable VERITAR_MAX_AGE
@@ -205,6 +204,11 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let inputs = args.inputs(&found.paths);
     inputs.check_streams()?;
     let reports = Reports::new(&args.reports, &inputs)?;
+    // Sidecar files, receipts and rules get the digests that they need in any case.
+    if args.checks.hash.is_none() && !reports.show_digests(is_single, args.verbose, args.reading.effort.quiet) {
+        (options.read.hashes, options.read.archive_hashes) = (HashAlgorithms::NONE, HashAlgorithms::NONE);
+        survey.skips_secrets = true;
+    }
     let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     if is_single {

@@ -54,8 +54,13 @@ pub(crate) fn inspect<S: Sink, T>(
     new_sink: impl FnOnce(&ArchiveReader) -> S,
     finish: impl FnOnce(S) -> Result<T, CliError>,
 ) -> Result<Inspected<T>, CliError> {
-    let _bar = Bar::start(typed.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
+    let _bar = progress_bar(&archive, typed, options);
     read(archive, &options::inside(typed), options, secrets, new_sink, finish)?.report(ArchiveCount::One)
+}
+
+/// Shows the progress of reading `archive` until the result is dropped.
+pub(crate) fn progress_bar(archive: &Archive, typed: &args::ReadArgs, options: &ReadOptions) -> impl Sized + use<> {
+    Bar::start(typed.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress))
 }
 
 /// Opens the archive at `path`. If there are trusted certificates, its detached signatures are checked as well.

@@ -7,6 +7,7 @@ pub(crate) mod batch;
 pub(crate) mod cat_command;
 pub(crate) mod charset;
 pub(crate) mod inspect;
+pub(crate) mod member_names;
 pub(crate) mod member_source;
 pub(crate) mod search;
 pub(crate) mod restorable;

@@ -59,6 +59,22 @@ impl<'a> Reports<'a> {
         self.format == format || self.files.iter().any(|file| file.format == format)
     }
 
+    /// Whether any report of `verify` has the digests and the private keys of an archive. `is_single` means that one
+    /// archive was named.
+    pub(crate) fn show_digests(&self, is_single: bool, verbose: bool, quiet: bool) -> bool {
+        let shows = |format, is_short: bool| match format {
+            VerdictFormat::Text => verbose || (is_single && !is_short),
+            VerdictFormat::Json | VerdictFormat::Jsonl | VerdictFormat::Html | VerdictFormat::Intoto => true,
+            VerdictFormat::Junit
+            | VerdictFormat::Sarif
+            | VerdictFormat::Github
+            | VerdictFormat::GithubSummary
+            | VerdictFormat::Prometheus => false,
+        };
+        shows(self.format, quiet || output::text().width().is_some())
+            || self.files.iter().any(|file| shows(file.format, false))
+    }
+
     /// Whether reports are written to files.
     pub(crate) fn has_files(&self) -> bool {
         !self.files.is_empty()

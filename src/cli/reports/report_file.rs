@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use veritar_core::escaped_path;
+use veritar_report::TextWriter as _;
 use veritar_report::is_report;
 use veritar_verify::resolved_path;
 
@@ -52,7 +53,21 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
         let format = F::from_str(format, false).map_err(|_| invalid())?;
         let report = Self { format, path: PathBuf::from(path), inputs };
         report.target().map_err(CliError::Usage)?;
+        report.check_directory()?;
         Ok(report)
+    }
+
+    /// Fails on a terminal if the directory of the report is missing. A script only gets a warning, because it relies on
+    /// exit code 1 for a damaged archive.
+    fn check_directory(&self) -> Result<(), CliError> {
+        let directory = self.path.parent().filter(|directory| !directory.as_os_str().is_empty() && !directory.is_dir());
+        let Some(directory) = directory else { return Ok(()) };
+        let message = format!("the directory {} of --report does not exist; create it", escaped_path(directory));
+        if output::text().width().is_some() {
+            return Err(CliError::InputOutput(message));
+        }
+        output::print_warning(&message);
+        Ok(())
     }
 
     /// Returns the name of the file, without its extension.

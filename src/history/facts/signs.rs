@@ -9,12 +9,13 @@ use veritar_core::{MAX_FAULTS_PER_CODE, to_u64};
 use crate::text_or_bytes::TextOrBytes;
 
 /// The warnings that mean that data may have been lost, although there is also a harmless explanation.
-const LOSS_WARNINGS: [&Code; 5] = [
+const LOSS_WARNINGS: [&Code; 6] = [
     &code::CHECKSUM_DIFFERS,
     &code::CHECKSUM_MISSING,
     &code::COMPRESSED_ZEROS,
     &code::CPIO_ZEROS,
     &code::TAR_LONG_PADDING,
+    &code::TAR_UNMARKED_END,
 ];
 
 /// The findings about an empty member. They are normal for some sources, so they only suggest a loss when they are new.

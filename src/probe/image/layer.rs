@@ -19,7 +19,7 @@ use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError};
 use bytes::Bytes;
 use veritar_archive::{WalkOptions, detect_non_tar, walk_tar};
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Budget, Depth, KnownSecrets, Limits, to_u64};
+use veritar_core::{Budget, DecoderMeter, Depth, KnownSecrets, Limits, to_u64};
 use veritar_envelope::{Format, Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
 use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Sha256, Source as _, leading_zeros, zeros};
 
@@ -267,7 +267,7 @@ struct HashingStream {
     sha256: Option<Sha256>,
     /// The latest zeros. They are hashed only when they end, so a bomb that reaches a limit first costs no hashing.
     unhashed_zeros: u64,
-    budget: Budget,
+    meter: DecoderMeter,
     bytes: u64,
 }
 
@@ -284,7 +284,8 @@ impl ChunkStream for HashingStream {
             }
             // Hashing is charged separately, because a run of zeros is cheap to decode but takes the usual time to
             // hash.
-            self.budget.add_work(to_u64(chunk.bytes.len()).div_ceil(HASHED_BYTES_PER_WORK));
+            let bytes = to_u64(chunk.bytes.len());
+            self.meter.add(bytes, bytes.div_ceil(HASHED_BYTES_PER_WORK), false).map_err(io::Error::other)?;
         }
         Ok(chunk.map(|chunk| chunk.bytes))
     }
@@ -348,7 +349,7 @@ fn read(
         layer: stack.layer,
         sha256,
         unhashed_zeros: 0,
-        budget: limits.budget().clone(),
+        meter: limits.budget().meter(),
         bytes: 0,
     });
 

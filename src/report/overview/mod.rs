@@ -204,6 +204,7 @@ impl ShownArchive {
             };
             Made { time: time.start, only_day: time.source == TimeSource::Day, according_to: according_to.into() }
         };
+        let time = time.map(|time| time.cautious(self.newest_file));
         Self { series: listed_name(series.as_bytes()), made: self.made.or(time.map(made)), ..self }
     }
 }

@@ -256,6 +256,9 @@ impl Row {
         if let Some(member) = &finding.location.entry {
             text = format!("{}: {text}", escaped_short(member));
         }
+        if finding.severity == Severity::Warning {
+            text = format!("[{}] {text}", finding.code.id);
+        }
         let (label, style) = if finding.severity == Severity::Warning { ("warning", YELLOW) } else { ("note", DIMMED) };
         Self { label, style, text, max_lines: 1 }
     }

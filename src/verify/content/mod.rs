@@ -140,6 +140,11 @@ impl<'s> ContentCheck<'s> {
         self.held_bytes = bytes;
     }
 
+    /// See [`SurveyRequest::max_decrypted_files`](crate::SurveyRequest::max_decrypted_files).
+    pub(crate) fn limit_decryption(&mut self, files: Option<u32>) {
+        self.secrets.ordinary_tries = files;
+    }
+
     /// Begins a member with content.
     pub(crate) fn begin(&mut self, path: &[u8], size: u64) {
         self.path.clear();
@@ -237,6 +242,9 @@ impl<'s> ContentCheck<'s> {
                 if result.unreadable.is_some() && result.is_encrypted && self.secrets.has_found_none() {
                     result.unreadable = Some(Unreadable::NoSecret);
                 }
+                if result.is_encrypted {
+                    self.secrets.end_encrypted_member();
+                }
                 Some(result)
             }
             CheckState::CountingZeros(run) => Some(run.finish(FileName::new(&self.path))),
@@ -293,7 +301,12 @@ impl<'s> ContentCheck<'s> {
             (ContentKind::Script, Treatment::Check) => {
                 CheckState::Probing(damage_probe(SingleFile::SqlDump, &input), None)
             }
-            (_, Treatment::Check) => self.open_inner(kind),
+            (_, Treatment::Check) => {
+                if self.secrets.ordinary_tries.is_some() {
+                    self.secrets.begin_member(name.inside_layers().promise().is_backup());
+                }
+                self.open_inner(kind)
+            }
             _ => CheckState::Decided(no_backup::result(kind, name, head)),
         }
     }

@@ -10,13 +10,32 @@ use veritar_core::{KnownSecrets, Secret, SecretProvider};
 pub(super) struct MemberSecrets<'s> {
     provider: &'s mut dyn SecretProvider,
     fetched: Option<KnownSecrets>,
+    /// If it is set, only this many more members get the secrets, apart from those that are named like a backup.
+    pub(super) ordinary_tries: Option<u32>,
+    is_ordinary: bool,
+    none: KnownSecrets,
     /// The error that occurred if the secrets could not be fetched.
     pub(super) error: Option<io::Error>,
 }
 
 impl<'s> MemberSecrets<'s> {
     pub(super) fn new(provider: &'s mut dyn SecretProvider) -> Self {
-        Self { provider, fetched: None, error: None }
+        Self {
+            provider,
+            fetched: None,
+            ordinary_tries: None,
+            is_ordinary: false,
+            none: KnownSecrets::default(),
+            error: None,
+        }
+    }
+
+    pub(super) fn begin_member(&mut self, is_named_like_backup: bool) {
+        self.is_ordinary = !is_named_like_backup;
+    }
+
+    pub(super) fn end_encrypted_member(&mut self) {
+        self.ordinary_tries = self.ordinary_tries.map(|tries| tries.saturating_sub(self.is_ordinary.into()));
     }
 
     /// Whether a member has needed a secret, but the user gave none.
@@ -25,6 +44,9 @@ impl<'s> MemberSecrets<'s> {
     }
 
     pub(super) fn fetch(&mut self) -> &KnownSecrets {
+        if self.is_ordinary && self.ordinary_tries == Some(0) {
+            return &self.none;
+        }
         self.fetched.get_or_insert_with(|| match (self.provider.passphrases(), self.provider.secret_keys()) {
             (Ok(passphrases), Ok(secret_keys)) => KnownSecrets { passphrases, secret_keys, unlock_keys: Vec::new() },
             (Err(error), _) | (_, Err(error)) => {

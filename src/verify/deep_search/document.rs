@@ -25,6 +25,8 @@ const FIRST_PARTS: [&str; 6] = [
 const UNSEARCHABLE: [&[u8]; 8] =
     [b"%PDF-", b"\xD0\xCF\x11\xE0", b"{\\rtf", b"%!PS", b"\xFFWPC", b"AT&TFORM", b"\xFF\xFE\0\0", b"\0\0\xFE\xFF"];
 
+const SOFT_HYPHEN: &[u8] = "\u{AD}".as_bytes();
+
 /// Only this much of a tag or an entity is examined.
 const MAX_TOKEN_BYTES: usize = 128;
 
@@ -42,6 +44,13 @@ pub(super) fn is_document(path: &[u8], head: &[u8]) -> bool {
     let mut names = memmem::find_iter(head, b"PK\x03\x04").filter_map(|header| head.get(header + NAME_OFFSET..));
     let is_part = |name: &[u8]| FIRST_PARTS.iter().any(|part| name.starts_with(part.as_bytes()));
     suffixes.any(is_known) || (is_zip(head) && !path.ends_with(b".zip") && names.any(is_part))
+}
+
+/// Whether a member has the XML of a document, as it does if the searched archive is itself a document.
+pub(super) fn is_loose_part(path: &[u8]) -> bool {
+    let is_of_ooxml = || ["word/", "xl/", "ppt/"].iter().any(|directory| path.starts_with(directory.as_bytes()));
+    matches!(path, b"content.xml" | b"styles.xml" | [.., b'.', b'f', b'o', b'd', _])
+        || (path.ends_with(b".xml") && is_of_ooxml())
 }
 
 /// Whether a part of a document only describes or previews the others.
@@ -79,8 +88,15 @@ impl PartSearch {
         self.marked.update(bytes, &mut |xml| {
             self.text.read(xml);
             for (lines, text) in self.lines.iter_mut().zip([&mut self.text.body, &mut self.text.asides]) {
-                lines.update(expression, text);
-                text.clear();
+                let mut start = 0;
+                for hyphen in memmem::find_iter(text, SOFT_HYPHEN) {
+                    lines.update(expression, &text[start..hyphen]);
+                    start = hyphen + SOFT_HYPHEN.len();
+                }
+                // The rest of a soft hyphen may come with the next bytes.
+                let end = text.len() - usize::from(text.last() == SOFT_HYPHEN.first());
+                lines.update(expression, &text[start..end]);
+                text.drain(..end);
             }
         });
     }
@@ -200,7 +216,11 @@ impl PartText {
         }
 
         let is_ooxml_text = matches!(local_name, b"t" | b"v" | b"f" | b"delText" | b"instrText");
-        if is_ooxml_text || matches!(name, b"text:p" | b"text:h" | b"p:text" | b"text") {
+        let is_margin = [b"Header", b"Footer"].iter().any(|end| name.ends_with(*end)) && name != b"headerFooter";
+        if is_margin && is_end {
+            self.output().push(b'\n');
+        }
+        if is_ooxml_text || is_margin || matches!(name, b"text:p" | b"text:h" | b"p:text" | b"text") {
             self.text_depth = nested(self.text_depth);
         }
         if matches!(local_name, b"note" | b"annotation" | b"frame" | b"txbxContent" | b"del" | b"instrText" | b"rPh") {

@@ -323,6 +323,7 @@ impl Sink for DeepSearch {
         let mut legacy = algorithms.any().then(|| LegacyMemberHasher::new(algorithms));
         legacy.iter_mut().for_each(|legacy| legacy.begin(0));
         let hasher = is_hashed.then(|| Box::new(DigestHasher::new(HashAlgorithms::SHA256)));
+        self.part = (does_name_match && document::is_loose_part(&path)).then(Box::default);
         self.held.clear();
         self.current = Some(Current {
             member,
@@ -381,11 +382,14 @@ impl Sink for DeepSearch {
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        if let (Some(part), Some(expression)) = (self.part.take(), &self.shared.query.content) {
+        let in_part = self.part.take().zip(self.shared.query.content.as_ref()).and_then(|(part, expression)| {
             self.results.unsearchable = self.results.unsearchable.max(part.is_unreadable().into());
-            self.results.document_line = part.finish(expression);
-        }
-        let Some(mut current) = self.current.take() else { return ControlFlow::Continue(()) };
+            part.finish(expression)
+        });
+        let Some(mut current) = self.current.take() else {
+            self.results.document_line = self.results.document_line.take().or(in_part);
+            return ControlFlow::Continue(());
+        };
         if !current.is_classified {
             self.open_inner(&mut current);
         }
@@ -404,11 +408,12 @@ impl Sink for DeepSearch {
                 self.shared.query.content.as_ref().and_then(|wanted| std::mem::take(&mut current.text).finish(wanted))
             }
         };
+        let line = line.or(in_part);
         if !current.does_name_match {
             return ControlFlow::Continue(());
         }
         if line.is_none() && self.shared.query.content.is_some() {
-            let is_encrypted = self.is_document && current.member.path.ends_with(b"!encrypted-package");
+            let is_encrypted = current.member.path.ends_with(b"encrypted-package");
             self.results.unsearchable += u64::from(is_encrypted || document::is_unsearchable(&self.held));
         } else if let Some(hit) = self.conclude(current, line, is_complete) {
             self.add_hit(hit);

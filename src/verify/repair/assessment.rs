@@ -119,6 +119,7 @@ pub fn assess_members(
         input,
         proof: &proof,
         members: &survey.members,
+        is_by_old_program: has_finding(&outcome, &[&code::TAR_LEFTOVERS, &code::TAR_UNMARKED_END]),
         is_tar: summary.format == Format::Tar,
         has_regular_end: summary.end_marker == EndMarker::Complete && !has_finding(&outcome, &IRREGULAR_END),
         compressed_parts: Condition::proved_if(
@@ -213,7 +214,8 @@ fn has_finding(outcome: &ReadOutcome, codes: &[&Code]) -> bool {
 
 fn has_errors(outcome: &ReadOutcome, summary: &WalkSummary) -> bool {
     let is_error = |finding: &Finding| finding.severity == Severity::Error && finding.code != &code::SALVAGE_UNPROVED;
-    !outcome.is_complete() || summary.end_marker == EndMarker::Missing || outcome.all_findings().any(is_error)
+    let lacks_marker = summary.end_marker == EndMarker::Missing && !has_finding(outcome, &[&code::TAR_UNMARKED_END]);
+    !outcome.is_complete() || lacks_marker || outcome.all_findings().any(is_error)
 }
 
 /// Whether a warning about the data after an archive can mean that members are lost.

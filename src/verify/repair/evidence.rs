@@ -33,6 +33,8 @@ pub(super) struct ArchiveEvidence<'a> {
     pub(super) proof: &'a Proof,
     pub(super) members: &'a [MemberFacts],
     pub(super) is_tar: bool,
+    /// Whether the end of the archive shows a program that did not clear its buffers.
+    pub(super) is_by_old_program: bool,
     /// Whether the zeros after the last member are an ordinary end of an archive.
     pub(super) has_regular_end: bool,
     /// The condition of the members in the compressed parts of an initramfs.
@@ -90,7 +92,7 @@ impl ArchiveEvidence<'_> {
         let with_leftovers = self.members.iter().filter(has_leftovers).count();
         let with_content = self.members.iter().filter(|member| !member.content.is_empty()).count();
         let is_habit_of_writer = with_leftovers >= 2 && with_leftovers * 2 > with_content;
-        !is_habit_of_writer
+        !is_habit_of_writer && !self.is_by_old_program
     }
 
     /// Returns the condition of a member according to the layers around the archive.

@@ -232,6 +232,8 @@ impl<'s> Verifier<'s> {
     pub(crate) fn set_survey(&mut self, request: SurveyRequest) {
         let watched = request.profile.as_deref().filter(|_| self.single_file.is_none());
         self.facts.profile = watched.map(|watched| Box::new(ProfileTaker::new(watched)));
+        self.content_check.limit_decryption(request.max_decrypted_files);
+        self.secret_members.is_skipped = request.skips_secrets;
         self.survey = Survey::of(request);
     }
 
@@ -320,8 +322,8 @@ impl<'s> Verifier<'s> {
             return;
         }
 
-        let record = ContentHasher::record(entry);
-        let record_bytes = record.len();
+        let record = if self.hashes.any() { ContentHasher::record(entry) } else { Vec::new() };
+        let record_bytes = record.len().max(entry.path.len());
         let list = || Box::new(MemberDigest { path: entry.path.to_vec(), size: entry.size, digests: None });
         let listed = self.members.is_some().then(list);
         // A *trailer* is the end of a file that stores the digest of the bytes before it. Setting `trailer_bytes`
@@ -357,7 +359,9 @@ impl<'s> Verifier<'s> {
             blake3: if blake3 { digests.blake3 } else { None },
             sha256_before_trailer: None,
         });
-        self.content.add(&member.record, requested.as_ref());
+        if self.hashes.any() {
+            self.content.add(&member.record, requested.as_ref());
+        }
         if let (Some(recorder), Some(Digests { sha256: Some(sha256), .. })) = (&mut self.recorder, &requested) {
             recorder.digest(sha256);
         }

@@ -24,7 +24,7 @@ use veritar_io::{CHUNK_BYTES, MemorySource, Source, whole_content};
 use super::sink::{Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
 use crate::tar::{ByteCounts, EndMarker};
-use crate::zip::{Directory, ReadMembers, Record, Remains, SINGLE_PART};
+use crate::zip::{Directory, ReadMembers, Record, Remains, without_split_marker};
 use ahead::InflateAhead;
 
 pub use snapshot::open_zipped_snapshot;
@@ -155,10 +155,10 @@ struct ZipWalk<'a> {
 impl ZipWalk<'_> {
     /// Reads everything before the central directory.
     fn read_members(&mut self) -> Result<(), Halt> {
-        if self.layer.peek(SINGLE_PART.len())?.starts_with(SINGLE_PART) {
-            self.layer.skip(to_u64(SINGLE_PART.len()))?;
-            self.account(Part::ExtraData);
-        }
+        let head = self.layer.peek(Record::SIGNATURE_BYTES)?;
+        let marker_bytes = head.len() - without_split_marker(head).len();
+        self.layer.skip(to_u64(marker_bytes))?;
+        self.account(Part::ExtraData);
         loop {
             match self.next_record()? {
                 Some(Record::LocalHeader) => {

@@ -14,9 +14,11 @@ use toml::{Table, Value};
 use veritar_backup::BackupResult;
 use veritar_core::{escaped_message, escaped_path};
 use veritar_report::{TextOutput, TextWriter as _, styled_verdict, write_json_pretty};
+use veritar_rule::closest;
 
 use super::args::ProductCommand;
 use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
+use super::plan_errors::{PlanTable, invalid_keys};
 use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
 use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_ACCEPTANCE, TypedArgs};
@@ -27,10 +29,10 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
 /// The tables of a plan, in the order of their backups.
-const TABLES: &[&str] = &["swarm", "ucp", "ucp-api", "dtr", "msr", "images", "command"];
+const TABLES: &[&str] = &["swarm", "ucp", "ucp-api", "dtr", "msr", "images", "command", "files"];
 
 /// The table with keys for all backups.
-const COMMON_TABLE: &str = "common";
+pub(super) const COMMON_TABLE: &str = "common";
 
 /// The options that apply to the whole run, and are therefore allowed only on the command line.
 const RUN_OPTIONS: &[&str] = &["dry-run", "format", "verbose", "quiet", "color", "help", "version"];
@@ -42,18 +44,29 @@ const EXAMPLES: &str = "Examples:
   veritar backup all --plan backups.toml --dry-run
 
   # Run all backups, even if one of them fails
-  veritar backup all --plan backups.toml --keep-going";
+  veritar backup all --plan backups.toml --keep-going
+
+A plan has the options of each backup, without their dashes:
+  [common]
+  to = \"/backups\"
+  passphrase-file = \"/root/pass\"
+  [[files]]
+  path = \"/srv/shop\"
+  [[command]]
+  name = \"database\"
+  run = \"pg_dump shop\"";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct AllArgs {
     /// TOML file that describes the backups
     ///
-    /// The file has a table for each backup: `[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]` or
-    /// `[command]`. For several backups of one kind, repeat the table with double brackets, as in `[[command]]`. The
-    /// keys in `[common]` apply to all backups.
+    /// The file has a table for each backup: `[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]`, `[command]`
+    /// or `[files]`. For several backups of one kind, repeat the table with double brackets, as in `[[files]]`. The keys
+    /// in `[common]` apply to all backups.
     ///
-    /// The keys are the options of `veritar backup` without the leading dashes, such as `keep-within = "36h"`.
+    /// The keys are the options of `veritar backup` without the leading dashes, such as `keep-within = "36h"`. In
+    /// `[files]`, the key `path` takes a path or a list of paths.
     ///
     /// A notification option in the plan, such as `ping`, reports on each backup separately. On the command line, the
     /// same option reports on the entire run.
@@ -119,7 +132,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
 
     notifier.start(&signals);
     let mut results: Vec<BackupResult> = Vec::new();
-    let mut not_run = Vec::new();
+    let (mut not_run, mut failures) = (Vec::new(), String::new());
     let mut exit = Exit::Pass;
     for PlannedBackup { title, prepared, notifier: backup_notifier, .. } in backups {
         if (exit != Exit::Pass && !args.keep_going) || signals.received().is_some() {
@@ -130,6 +143,9 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
             let end = RunEnd::of(&result, super::exit_code(&result, &signals));
             backup_notifier.finish(&end);
             exit = worse(exit, end.exit);
+            if !result.is_success() {
+                failures += &format!("; {title} failed: {}", escaped_message(&show::reason(&result)));
+            }
             results.push(result);
         }
     }
@@ -141,7 +157,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     let mut end = RunEnd {
         exit,
         has_new_warnings,
-        text: text(&results, &not_run, exit, args.verbose, None),
+        text: text(&results, &not_run, &failures, exit, args, None),
         json: json(&results, &not_run, exit, None),
     };
 
@@ -149,7 +165,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
         ReportFormat::Text if args.quiet && exit == Exit::Pass => new_warnings(&results),
         ReportFormat::Text => {
             let mut out = output::text();
-            let report = text(&results, &not_run, exit, args.verbose, out.width());
+            let report = text(&results, &not_run, &failures, exit, args, out.width());
             write_all(&mut out, &report)
         }
         ReportFormat::Json | ReportFormat::Jsonl => write_all(&mut output::json(args.format.json_layout()), &end.json),
@@ -219,13 +235,14 @@ fn write_all(out: &mut dyn Write, bytes: &[u8]) -> std::io::Result<()> {
 
 /// Reads and validates the whole plan.
 fn prepare(args: &AllArgs, config: &Config) -> Result<Vec<PlannedBackup>, CliError> {
-    let entries = read_plan(args, config)?;
+    let text = &files::read_text("plan", &args.plan, MAX_PLAN_BYTES)?;
+    let entries = read_plan(args, text, config)?;
     let shared = find_shared_series(&entries);
     let mut backups = Vec::new();
     for (entry, shared) in entries.into_iter().zip(shared) {
         let title = entry.title();
-        let PlanEntry { table, command, .. } = entry;
-        let located = |error| add_location(&args.plan, table, error);
+        let PlanEntry { table, index, command, .. } = entry;
+        let located = |error| PlanTable { path: &args.plan, text, name: table, index }.locate(error);
         let notifier = Arc::new(Notifier::new(&command.common().notify).map_err(located)?);
         let mut prepared = PreparedBackup::new(&command).map_err(located)?;
         if let Some(shared) = shared {
@@ -251,18 +268,22 @@ fn preview(backups: Vec<PlannedBackup>, keep_going: bool, signals: &Signals) -> 
 }
 
 /// Reads the backups of a plan, in the order in which they run.
-fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError> {
+fn read_plan(args: &AllArgs, text: &str, config: &Config) -> Result<Vec<PlanEntry>, CliError> {
     let path = escaped_path(&args.plan);
     let invalid = |reason: String| CliError::Usage(format!("invalid plan {path}: {reason}"));
-    let text = files::read_text("plan", &args.plan, MAX_PLAN_BYTES)?;
-    let mut tables: Table = toml::from_str(&text).map_err(|error| invalid(format!("not TOML: {error}")))?;
+    let mut tables: Table = toml::from_str(text).map_err(|error| invalid(format!("not TOML: {error}")))?;
     let common = match tables.remove(COMMON_TABLE) {
         None => Table::new(),
         Some(Value::Table(common)) => common,
         Some(_) => return Err(invalid(format!("{COMMON_TABLE} is not a table; write [{COMMON_TABLE}]"))),
     };
     if let Some(unknown) = tables.keys().find(|table| !TABLES.contains(&table.as_str())) {
-        return Err(invalid(format!("unknown table {unknown:?}; use [{COMMON_TABLE}] and [{}]", TABLES.join("], ["))));
+        let line = PlanTable { path: &args.plan, text, name: unknown, index: 0 }.line("").unwrap_or(1);
+        let guess = closest(unknown, TABLES).map(|table| format!("; did you mean [{table}]?")).unwrap_or_default();
+        let known = TABLES.join("], [");
+        return Err(invalid(format!(
+            "unknown table {unknown:?}; use [{COMMON_TABLE}] and [{known}]{guess} (line {line})"
+        )));
     }
 
     let mut commands = Vec::new();
@@ -272,7 +293,7 @@ fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError
             Some(Value::Array(values)) => values,
             Some(value) => vec![value],
         };
-        for value in values {
+        for (index, value) in values.into_iter().enumerate() {
             let Value::Table(own_keys) = value else {
                 return Err(invalid(format!("{table} is not a table; write [{table}]")));
             };
@@ -282,9 +303,9 @@ fn read_plan(args: &AllArgs, config: &Config) -> Result<Vec<PlanEntry>, CliError
             if common.get(ACCEPT_LOSS).is_some_and(has_values) && !own_keys.contains_key(ACCEPT_LOSS) {
                 keys.insert(SHARED_ACCEPTANCE.to_owned(), Value::Boolean(true));
             }
-            let command =
-                parse_keys(args, table, &keys, config).map_err(|error| add_location(&args.plan, table, error))?;
-            commands.push(PlanEntry { table, keys: own_keys, command });
+            let place = PlanTable { path: &args.plan, text, name: table, index };
+            let command = parse_keys(args, table, &keys, config).map_err(|error| place.locate(error))?;
+            commands.push(PlanEntry { table, index, keys: own_keys, command });
         }
     }
     if commands.is_empty() {
@@ -308,6 +329,10 @@ fn parse_keys(args: &AllArgs, table: &str, keys: &Table, config: &Config) -> Res
             match value {
                 Value::Boolean(true) => words.push(format!("--{key}").into()),
                 Value::Boolean(false) => {}
+                // A path must not be taken for an option.
+                Value::String(path) if table == "files" && matches!(key.as_str(), "path" | "paths") => {
+                    words.push(if path.starts_with('-') { format!("./{path}").into() } else { path.into() });
+                }
                 Value::String(text) => words.push(format!("--{key}={text}").into()),
                 Value::Integer(number) => words.push(format!("--{key}={number}").into()),
                 _ => {
@@ -324,24 +349,21 @@ fn parse_keys(args: &AllArgs, table: &str, keys: &Table, config: &Config) -> Res
             words.push(flag.into());
         }
     }
-    let typed =
-        TypedArgs::<PlannedCommand>::parse(words).map_err(|error| CliError::Usage(super::first_line(&error)))?;
+    let typed = TypedArgs::<PlannedCommand>::parse(words).map_err(|error| invalid_keys(&error))?;
     Ok(config.complete(typed)?.backup)
-}
-
-/// Prefixes an error message with the path of the plan and the name of the table.
-fn add_location(path: &Path, table: &str, error: CliError) -> CliError {
-    let add = |message: String| format!("plan {}, [{table}]: {message}", escaped_path(path));
-    match error {
-        CliError::Usage(message) => CliError::Usage(add(message)),
-        CliError::InputOutput(message) => CliError::InputOutput(add(message)),
-        other => other,
-    }
 }
 
 /// Renders the text report on all backups. Its first line is the verdict, and so is the last line of the long form.
 /// `width` is the width of the terminal, if the report is for one.
-fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool, width: Option<usize>) -> Vec<u8> {
+fn text(
+    results: &[BackupResult],
+    not_run: &[String],
+    failures: &str,
+    exit: Exit,
+    args: &AllArgs,
+    width: Option<usize>,
+) -> Vec<u8> {
+    let AllArgs { verbose, quiet, .. } = *args;
     let is_brief = width.is_some() && !verbose;
     let published = results.iter().filter(|result| result.is_success()).count();
     let not_run = if not_run.is_empty() { String::new() } else { format!("; not run: {}", not_run.join(", ")) };
@@ -350,13 +372,16 @@ fn text(results: &[BackupResult], not_run: &[String], exit: Exit, verbose: bool,
         Some(warning) if exit == Exit::Pass && !is_brief => format!("; new warning: {}", escaped_message(warning)),
         _ => String::new(),
     };
+    // On a terminal, the reasons follow within a few lines.
+    let failures = if is_brief { "" } else { failures };
     let verdict = format!(
-        "{} {published} of {} backups published{not_run}{warning}\n",
+        "{} {published} of {} backups published{not_run}{failures}{warning}\n",
         styled_verdict(exit.verdict()),
         results.len()
     );
     let mut out = format!("{verdict}\n").into_bytes();
-    for result in results {
+    let is_problem = |result: &BackupResult| !result.is_success() || !result.receipt.new_warnings.is_empty();
+    for result in results.iter().filter(|result| !quiet || exit == Exit::Pass || is_problem(result)) {
         // Writing to memory cannot fail.
         let _ = show::result_text(&mut TextOutput::new(&mut out, width), result, verbose, None);
         out.push(b'\n');

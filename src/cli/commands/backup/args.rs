@@ -180,9 +180,8 @@ pub(super) struct CommonArgs {
     pub(super) keep: KeepArgs,
     /// Name of the series that the archive belongs to
     ///
-    /// A series is the sequence of archives that one backup job writes. By default, its name consists of the product,
-    /// cluster and host. Use this option if veritar runs in a container whose host name changes, so that all its
-    /// archives belong to one series.
+    /// By default, the name consists of the product, cluster and host. Use this option if veritar runs in a container
+    /// whose host name changes, so that all its archives belong to one series.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "NAME")]
     #[arg(hide_short_help = true)]
     series: Option<String>,

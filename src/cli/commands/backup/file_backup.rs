@@ -23,7 +23,7 @@ after `0 2 * * *`. With --quiet, cron only sends mail about problems.";
 pub(super) struct FilesArgs {
     /// Files and directories to back up
     #[arg(required = true, value_name = "PATH")]
-    paths: Vec<PathBuf>,
+    pub(super) paths: Vec<PathBuf>,
     #[command(flatten)]
     excluded: ExcludeArgs,
     /// Do not enter other file systems

@@ -13,6 +13,7 @@ mod kubernetes;
 mod msr;
 mod dtr;
 mod notify;
+mod plan_errors;
 mod progress;
 mod shared_series;
 mod show;

@@ -48,7 +48,6 @@ pub(super) struct NotifyArgs {
     /// VERITAR_VERDICT, VERITAR_EXIT_CODE and VERITAR_SUMMARY. You can quote arguments as in a shell. However, veritar
     /// runs the command without a shell, so pipes and variables do not work.
     #[arg(long, value_name = "COMMAND", help_heading = "Notifications")]
-    #[arg(hide_short_help = true)]
     pub(super) notify: Option<String>,
     /// When to run the --notify command
     #[arg(long, value_name = "WHEN", default_value = "failure", help_heading = "Notifications")]
@@ -58,7 +57,6 @@ pub(super) struct NotifyArgs {
     ///
     /// Give the URL of a monitoring service: the ping URL of Healthchecks, or the push URL of Uptime Kuma.
     #[arg(long, value_name = "URL", help_heading = "Notifications")]
-    #[arg(hide_short_help = true)]
     pub(super) ping: Option<String>,
     /// Read the --ping URL from the first line of this file
     ///

@@ -4,13 +4,15 @@
 use std::path::PathBuf;
 
 use toml::Table;
-use veritar_core::{escaped_message, hex};
+use veritar_core::{escaped_message, escaped_path, hex};
 
 use super::args::ProductCommand;
 
 /// One backup of a plan.
 pub(super) struct PlanEntry {
     pub(super) table: &'static str,
+    /// The number of earlier tables with this name.
+    pub(super) index: usize,
     /// The keys of the entry's own table, without those of `[common]`.
     pub(super) keys: Table,
     pub(super) command: ProductCommand,
@@ -70,17 +72,20 @@ fn shared_series(entries: &[PlanEntry], keys: &[Option<SeriesKey<'_>>], position
 }
 
 impl PlanEntry {
-    /// Returns the name of the table and, for a command, the name of the backup.
+    /// Returns the name of the table and, for a command or files, the name or the paths of the backup.
     pub(super) fn title(&self) -> String {
-        match self.command_name() {
-            Some(name) => format!("{} {}", self.table, escaped_message(name)),
-            None => self.table.to_owned(),
+        match (self.command_name(), &self.command) {
+            (Some(name), _) => format!("{} {}", self.table, escaped_message(name)),
+            (None, ProductCommand::Files(files)) => {
+                files.paths.iter().fold(self.table.to_owned(), |title, path| format!("{title} {}", escaped_path(path)))
+            }
+            (None, _) => self.table.to_owned(),
         }
     }
 
     fn command_name(&self) -> Option<&str> {
         match self.command {
-            ProductCommand::Command(_) => self.command.common().name.as_deref(),
+            ProductCommand::Command(_) | ProductCommand::Files(_) => self.command.common().name.as_deref(),
             _ => None,
         }
     }

@@ -138,7 +138,6 @@ pub(super) fn overall(result: &BackupResult) -> Overall {
 }
 
 pub(super) fn summary(result: &BackupResult) -> String {
-    let reason = || result.errors.first().map_or_else(|| "verification did not pass".to_owned(), ToString::to_string);
     match &result.published {
         Some(published) if result.errors.is_empty() => {
             let warning = result.receipt.new_warnings.first();
@@ -146,11 +145,24 @@ pub(super) fn summary(result: &BackupResult) -> String {
             format!("{}: verified and published, {} bytes{warning}", escaped_path(&published.archive), published.bytes)
         }
         Some(published) => {
-            format!("{}: verified and published, but {}", escaped_path(&published.archive), reason())
+            format!("{}: verified and published, but {}", escaped_path(&published.archive), reason(result))
         }
-        None if result.receipt.archive.is_empty() => format!("no backup: {}", reason()),
-        None => format!("{}: not published: {}", result.receipt.archive, reason()),
+        None if result.receipt.archive.is_empty() => match result.receipt.family.as_str() {
+            "" => format!("no backup: {}", reason(result)),
+            series => format!("no backup: {} (series {series})", reason(result)),
+        },
+        None => format!("{}: not published: {}", result.receipt.archive, reason(result)),
     }
+}
+
+/// Says why a backup has failed.
+pub(super) fn reason(result: &BackupResult) -> String {
+    if let Some(error) = result.errors.first() {
+        return error.to_string();
+    }
+    let findings = result.outcome.iter().flat_map(|outcome| &outcome.findings);
+    let worst = findings.min_by_key(|finding| std::cmp::Reverse(finding.severity));
+    format!("verification did not pass{}", worst.map(|finding| format!(": {}", finding.message)).unwrap_or_default())
 }
 
 /// Prints the generic steps of a backup, for a dry run in which the product could not be queried.

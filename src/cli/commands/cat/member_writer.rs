@@ -23,9 +23,9 @@ pub(super) enum WantedCopy {
     Number(u64),
 }
 
-pub(super) struct MemberWriter<'a, W> {
+pub(super) struct MemberWriter<W> {
     out: W,
-    name: &'a MemberName,
+    name: MemberName,
     wanted: WantedCopy,
     /// The content of the latest copy, unless it is too large.
     held: Option<Vec<u8>>,
@@ -42,8 +42,8 @@ pub(super) struct MemberWriter<'a, W> {
     error: Option<io::Error>,
 }
 
-impl<'a, W: Write> MemberWriter<'a, W> {
-    pub(super) fn new(out: W, name: &'a MemberName, similar: SimilarPaths, wanted: WantedCopy) -> Self {
+impl<W: Write> MemberWriter<W> {
+    pub(super) fn new(out: W, name: MemberName, similar: SimilarPaths, wanted: WantedCopy) -> Self {
         let (held, hard_link, directory, error) = Default::default();
         Self { out, name, wanted, held, similar, matches: 0, is_file: false, hard_link, directory, error }
     }
@@ -78,7 +78,7 @@ impl<'a, W: Write> MemberWriter<'a, W> {
     }
 }
 
-impl<W: Write> Sink for MemberWriter<'_, W> {
+impl<W: Write> Sink for MemberWriter<W> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         if !self.name.matches(entry.path) {
             if self.matches == 0 && entry.kind.is_file() {

@@ -21,7 +21,8 @@ use crate::cli::args::{CharsetArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::cat_command::print_extraction;
 use crate::cli::read::charset;
-use crate::cli::read::inspect::{self, ArchiveCount, inspect};
+use crate::cli::read::inspect::{self, ArchiveCount};
+use crate::cli::read::member_names::MemberNames;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use member_writer::{MemberWriter, WantedCopy};
@@ -52,6 +53,9 @@ pub(crate) struct Cat {
     /// members have this path, veritar writes the last one. For a member of over 32 MiB, it reads the archive twice to do
     /// so. From a pipe, it writes the first one, and exits with 3 if another follows.
     ///
+    /// Unless the archive comes from a pipe, you can also give a file name that only one member has, or a path such as
+    /// `inner.tar!file` from `veritar find --nested`.
+    ///
     /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed. veritar refuses to write a tar or
     /// other binary data to a terminal, so redirect the output to a file or a pipe.
     #[arg(value_name = "MEMBER")]
@@ -81,23 +85,36 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let member = member.as_bytes();
     args.names.check(files.can_be_read_again())?;
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let name = MemberName::new(member, args, &files, &options, &mut secrets)?;
+    let mut names = MemberNames { inside: options::inside(&args.reading), paths: vec![member.to_vec()] };
+    let mut name = MemberName::new(member, args, &files, &options, &mut secrets)?;
     charset::report_guess(name.charset, &args.archive.name());
 
-    let mut write = |wanted: WantedCopy| {
+    let mut wanted = if files.can_be_read_again() { WantedCopy::Last } else { WantedCopy::Number(1) };
+    let inspected = loop {
         let options = ReadOptions { progress: Default::default(), ..options.clone() };
         let new_writer = |reader: &ArchiveReader| {
             let wanted = if reader.is_single_file() { WantedCopy::Number(1) } else { wanted };
-            MemberWriter::new(TerminalGuard::new(output::raw()), &name, SimilarPaths::new(member), wanted)
+            MemberWriter::new(TerminalGuard::new(output::raw()), name.clone(), SimilarPaths::new(member), wanted)
         };
-        let mut unwritten = None;
-        let finish = |writer| MemberWriter::finish(writer).inspect(|writer| unwritten = writer.unwritten_copy());
-        let inspected = inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, finish)?;
-        Ok::<_, CliError>((inspected, unwritten))
-    };
-    let inspected = match write(if files.can_be_read_again() { WantedCopy::Last } else { WantedCopy::Number(1) })? {
-        (inspected, None) => inspected,
-        (_, Some(unwritten)) => write(unwritten)?.0,
+        let (mut unwritten, mut may_resolve) = (None, false);
+        let finish = |writer| {
+            let writer = MemberWriter::finish(writer)?;
+            unwritten = writer.unwritten_copy();
+            may_resolve = writer.matches == 0 && (!writer.similar.is_empty() || member.contains(&b'!'));
+            Ok(writer)
+        };
+        let archive = files.open(&options);
+        let _bar = inspect::progress_bar(&archive, &args.reading, &options);
+        let read = inspect::read(archive, &names.inside, &options, &mut secrets, new_writer, finish)?;
+
+        if let Some(copy) = unwritten {
+            wanted = copy;
+        } else if may_resolve && let Some(resolved) = names.resolved(&files, &options, &mut secrets)? {
+            name.paths = resolved.paths.iter().map(|path| comparable(path)).collect();
+            names = resolved;
+        } else {
+            break read.report(ArchiveCount::One)?;
+        }
     };
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (exit, written) = inspected.conclude();
@@ -184,6 +201,7 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
 
 /// The member that the user has named. A name with escape sequences, such as `a\x2db`, can stand for two paths: the
 /// literal one, and the decoded one (`a-b`).
+#[derive(Clone)]
 struct MemberName {
     /// The paths to look for, normalised by [`comparable`].
     paths: Vec<Vec<u8>>,

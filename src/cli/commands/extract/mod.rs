@@ -29,6 +29,7 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CharsetArgs, ReadArgs, ReportFormat, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::charset;
+use crate::cli::read::member_names::MemberNames;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
@@ -64,6 +65,9 @@ pub(crate) struct ExtractArgs {
     ///
     /// Give each path as `veritar list` shows it. The path of a directory selects everything below it. A path may also
     /// be a pattern, which is written as for `veritar find`. For example, '*.pem' matches in every directory.
+    ///
+    /// Unless the archive comes from a pipe, you can also give a file name that only one member has, or a path such as
+    /// `inner.tar!file` from `veritar find --nested`.
     #[arg(value_name = "PATH")]
     paths: Vec<OsString>,
     /// Target directory, which must be new or empty
@@ -248,22 +252,33 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
 
     let signals = Signals::register()?;
     options.stop = Arc::clone(&signals.stop);
-    let result = staging_for(&args.to).and_then(|staging| {
-        let staging = cleanup::discarded_on_signal(staging, &signals);
-        let progress = BatchProgress::of(&options.read.progress);
-        let _bar = Bar::start(args.reading.effort.shows_progress(), &args.archive.name(), &progress);
-        if !args.salvage || !args.increments.is_empty() {
-            return extract_intact(&staging, &files, &records, &options, &mut secrets);
-        }
-        let request = SalvageRequest {
-            archive: &args.archive,
-            volumes: &files.paths()[1..],
-            records: with_sidecar_records(records, &files, &options),
-            expected,
-            progress: &|step| show_step(args, step),
-        };
-        extract_salvaged(&staging, request, &options, &mut secrets).map(Finished::of_salvage)
-    });
+    let extract = |options: &ExtractOptions, secrets: &mut Secrets| {
+        staging_for(&args.to).and_then(|staging| {
+            let staging = cleanup::discarded_on_signal(staging, &signals);
+            let progress = BatchProgress::of(&options.read.progress);
+            let _bar = Bar::start(args.reading.effort.shows_progress(), &args.archive.name(), &progress);
+            if !args.salvage || !args.increments.is_empty() {
+                return extract_intact(&staging, &files, &records, options, secrets);
+            }
+            let request = SalvageRequest {
+                archive: &args.archive,
+                volumes: &files.paths()[1..],
+                records: with_sidecar_records(records.clone(), &files, options),
+                expected: expected.clone(),
+                progress: &|step| show_step(args, step),
+            };
+            extract_salvaged(&staging, request, options, secrets).map(Finished::of_salvage)
+        })
+    };
+
+    let mut result = extract(&options, &mut secrets);
+    // In a chain, a name that is unique in one archive need not be so in all.
+    while args.increments.is_empty() && result.as_ref().is_ok_and(Finished::lacks_only_members) {
+        let names = MemberNames { inside: options.inside.clone(), paths: options.paths.clone() };
+        let Some(MemberNames { inside, paths }) = names.resolved(&files, &options.read, &mut secrets)? else { break };
+        (options.inside, options.paths, options.read.progress) = (inside, paths, Arc::default());
+        result = extract(&options, &mut secrets);
+    }
 
     let finished = match (result, signals.received()) {
         (Ok(finished), _) => finished,

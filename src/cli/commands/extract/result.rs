@@ -91,6 +91,14 @@ impl Finished {
             && self.new_archive().is_some_and(is_proved)
     }
 
+    /// Whether nothing was extracted, only because a path has matched no member.
+    pub(super) fn lacks_only_members(&self) -> bool {
+        let mut errors = self.findings().iter().filter(|finding| finding.severity == code::Severity::Error).peekable();
+        self.extracted().is_none()
+            && errors.peek().is_some()
+            && errors.all(|error| error.code == &code::EXTRACT_NO_MATCH)
+    }
+
     pub(super) fn status(&self) -> ExtractionStatus {
         match (self.extracted(), self.exit()) {
             (None, _) => ExtractionStatus::NotExtracted,

@@ -95,6 +95,9 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "HEX")]
     digest: Option<WantedDigest>,
     /// Also search inner archives, compressed members and documents
+    ///
+    /// In a document, the names of sheets and the targets of links are not searched. The dates and numbers of an XLSX
+    /// file are searched as they are stored, without their format.
     #[arg(long)]
     nested: bool,
     /// Continue searching after damage

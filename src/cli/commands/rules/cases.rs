@@ -153,6 +153,12 @@ fn finding_line(word: &str, finding: &Finding) -> String {
 fn read(path: &Path, limits: &Limits) -> Result<Vec<Case>, CliError> {
     let shown = escaped_path(path).to_string();
     let text = files::read_text("test cases", path, limits.rule_file_bytes)?;
+    if text.parse::<toml::Table>().is_ok_and(|keys| keys.contains_key("schema") && keys.contains_key("id")) {
+        return Err(CliError::Usage(format!(
+            "{shown} is a rule file, but this command takes a file of test cases, as `veritar rules test -h` shows; to \
+             try the rules on one archive, run `veritar verify --rules {shown} ARCHIVE`"
+        )));
+    }
     parse(&shown, path.parent().unwrap_or(Path::new("")), &text).map_err(CliError::Rules)
 }
 
