@@ -10,10 +10,7 @@ use veritar_io::ArchivePath;
 use veritar_verify::{Outcome, VerifyOptions};
 
 use crate::receipts::{self, SeriesMember};
-
-/// Explains an age that the name of the archive seems to contradict.
-pub(crate) const DATED_BY_CONTENT: &str =
-    "; its content or receipt states that time, although its name has a later date";
+use crate::record::DATED_BY_CONTENT;
 
 /// The maximum age of backups, and the archives that it does not apply to.
 #[derive(Debug)]

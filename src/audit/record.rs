@@ -33,6 +33,10 @@ pub trait AuditedArchive {
     fn taken(&self) -> Option<Timestamp>;
 }
 
+/// Explains an age that the name of the archive seems to contradict.
+pub(crate) const DATED_BY_CONTENT: &str =
+    "; its content or receipt states that time, although its name has a later date";
+
 /// Whether a finding only says that nothing shows the backup to be complete. A series makes up for that.
 pub(crate) fn doubts_only_completeness(finding: &Finding) -> bool {
     [code::RULES_NONE.id, code::SQL_NO_END.id].contains(&&*finding.code)

@@ -1,6 +1,6 @@
 //! Archives of old programs, compared with what GNU tar and unzip extract from them.
 
-use support::needs::programs;
+use support::programs;
 use support::shell::Shell;
 
 const BLOCK_BYTES: usize = 512;

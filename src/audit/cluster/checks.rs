@@ -18,13 +18,12 @@ use super::history::History;
 use super::images;
 use super::selection::{self, Candidates};
 use crate::cluster::BackupSet;
-use crate::freshness::DATED_BY_CONTENT;
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::AuditedArchive as _;
+use crate::record::{AuditedArchive as _, DATED_BY_CONTENT};
 use crate::{registry_origin, restore};
 
 /// Errors with these codes mean that parts which passed individually do not fit together.

@@ -57,8 +57,8 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
         Ok(report)
     }
 
-    /// Fails on a terminal if the directory of the report is missing. A script only gets a warning, because it relies on
-    /// exit code 1 for a damaged archive.
+    /// Fails on a terminal if the directory of the report is missing. A script only gets a warning, because it relies
+    /// on exit code 1 for a damaged archive.
     fn check_directory(&self) -> Result<(), CliError> {
         let directory = self.path.parent().filter(|directory| !directory.as_os_str().is_empty() && !directory.is_dir());
         let Some(directory) = directory else { return Ok(()) };

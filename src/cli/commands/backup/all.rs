@@ -62,8 +62,8 @@ pub(crate) struct AllArgs {
     /// TOML file that describes the backups
     ///
     /// The file has a table for each backup: `[swarm]`, `[ucp]`, `[ucp-api]`, `[dtr]`, `[msr]`, `[images]`, `[command]`
-    /// or `[files]`. For several backups of one kind, repeat the table with double brackets, as in `[[files]]`. The keys
-    /// in `[common]` apply to all backups.
+    /// or `[files]`. For several backups of one kind, repeat the table with double brackets, as in `[[files]]`. The
+    /// keys in `[common]` apply to all backups.
     ///
     /// The keys are the options of `veritar backup` without the leading dashes, such as `keep-within = "36h"`. In
     /// `[files]`, the key `path` takes a path or a list of paths.

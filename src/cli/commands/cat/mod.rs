@@ -50,8 +50,8 @@ pub(crate) struct Cat {
     /// Path of the member to write
     ///
     /// You can copy the path from the output of `veritar list`. A leading `./` or `/` makes no difference. If several
-    /// members have this path, veritar writes the last one. For a member of over 32 MiB, it reads the archive twice to do
-    /// so. From a pipe, it writes the first one, and exits with 3 if another follows.
+    /// members have this path, veritar writes the last one. For a member of over 32 MiB, it reads the archive twice to
+    /// do so. From a pipe, it writes the first one, and exits with 3 if another follows.
     ///
     /// Unless the archive comes from a pipe, you can also give a file name that only one member has, or a path such as
     /// `inner.tar!file` from `veritar find --nested`.

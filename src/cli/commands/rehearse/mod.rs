@@ -55,9 +55,8 @@ Examples:
 pub(crate) struct RehearseArgs {
     /// Archives to restore, or directories
     ///
-    /// If you give a directory, veritar restores the newest archive of each series in it.
-    /// If the newest archive is incremental, veritar restores
-    /// its whole chain.
+    /// If you give a directory, veritar restores the newest archive of each series in it. If the newest archive is
+    /// incremental, veritar restores its whole chain.
     #[arg(required = true, value_name = "ARCHIVE", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Directory for the restored data
