@@ -27,7 +27,7 @@ pub struct Database {
     pub is_empty: bool,
     /// Present for the snapshot of one member of an etcd cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replica: Option<Replica>,
+    pub replica: Option<Box<Replica>>,
 }
 
 /// The place of a snapshot among those of a cluster whose servers all have the same data.

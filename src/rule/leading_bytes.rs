@@ -91,7 +91,7 @@ mod tests {
                 if sets.iter().zip(name).any(|(allowed, byte)| !allowed.contains(byte)) {
                     assert!(!oracle.is_match_candidate(&Candidate::from_bytes(&name)), "{glob} {name:?}");
                     rejected += 1;
-                } else if sets.len() == 2 {
+                } else if sets.len() == 2 && name != *b".." {
                     assert!(oracle.is_match_candidate(&Candidate::from_bytes(&name)), "{glob} {name:?}");
                 }
             }

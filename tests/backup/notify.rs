@@ -105,8 +105,8 @@ fn a_failure_is_passed_to_the_notifier() {
     assert_eq!((&receipt["verdict"], &receipt["archive"]), (&"fail".into(), &"bad.tar.gpg".into()));
     assert_eq!(read(&machine, "arguments"), "two words\n$HOME\n");
     let variables = read(&machine, "variables");
-    let expected = "VERITAR_EXIT_CODE=1\nVERITAR_SUMMARY=FAIL bad.tar.gpg: not published: verification did not pass\n\
-                    VERITAR_VERDICT=fail\n";
+    let expected = "VERITAR_EXIT_CODE=1\nVERITAR_SUMMARY=FAIL bad.tar.gpg: not published: verification did not pass: \
+                    certificates/swarm-root-ca.crt is missing\nVERITAR_VERDICT=fail\n";
     assert_eq!(variables, expected);
 }
 
@@ -313,7 +313,11 @@ fn a_plan_is_reported_once() {
     // The names exist already.
     let output = run();
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
-    assert!(text(&output).starts_with("ERROR 0 of 1 backups published; not run: swarm\n"), "{}", text(&output));
+    assert!(
+        text(&output).starts_with("ERROR 0 of 1 backups published; not run: swarm; swarm failed: "),
+        "{}",
+        text(&output)
+    );
     let report: serde_json::Value = serde_json::from_str(&read(&machine, "input")).unwrap();
     assert_eq!((&report["verdict"], report["backups"].as_array().unwrap().len()), (&"error".into(), 1));
     assert!(monitor.requests(4)[3].1.contains("already exists"));

@@ -27,7 +27,7 @@ fn a_plan_continues_a_job_of_backup_files_and_its_alert_names_the_failure() {
 #[test]
 fn an_error_in_a_plan_has_a_line_and_a_suggestion() {
     let shell = Shell::new(SITE);
-    shell.write("plan", format!("{COMMON}[[files]]\npath = 'a'\n[[files]]\npath = 'b'\nkeep-dayly = 7\n").as_bytes());
+    shell.write("plan", format!("{COMMON}[[files]]\npath = 'a'\n[[files]]\npath = 'b'\nkep-daily = 7\n").as_bytes());
     shell.fails("veritar backup all --plan plan", 2, &["line 8", "`keep-daily`"]);
     shell.write("plan", format!("{COMMON}[[file]]\npath = 'a'\n").as_bytes());
     shell.fails("veritar backup all --plan plan", 2, &["line 4", "mean [files]"]);
@@ -68,4 +68,20 @@ fn the_advice_of_explain_silences_a_warning() {
     shell.ok(&format!("{verify} {}", advice[0]));
     shell.write("settings.toml", format!("{}\n{}\n", advice[2], advice[1]).as_bytes());
     shell.ok(&format!("{verify} --config settings.toml"));
+}
+
+#[test]
+fn show_checks_all_members_that_the_passphrase_opens_and_counts_the_others() {
+    if !support::programs(&["gpg"]) {
+        return;
+    }
+    let shell = Shell::new(
+        "umask 077; echo right > right; echo wrong > wrong
+         seq 900 | gpg --batch --no-autostart --passphrase-file right --s2k-count 65536 --symmetric > note1.gpg
+         for number in 2 3 4 5; do cp note1.gpg note$number.gpg; done; tar -cf good.tar note*
+         truncate -s -9 note5.gpg; tar -cf bad.tar note*",
+    );
+    shell.fails("veritar show bad.tar --passphrase-file right", 1, &[]);
+    assert!(!shell.ok("veritar show good.tar --passphrase-file right").contains("not checked"));
+    assert!(shell.ok("veritar show good.tar --passphrase-file wrong").contains("the inside of 5 members"));
 }

@@ -39,7 +39,9 @@ fn short_help_fits_on_one_screen() {
 fn the_top_level_help_lists_every_command_once() {
     let text = help(&[], "-h");
     for command in veritar::cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
-        let rows = text.lines().filter(|line| line.starts_with(&format!("  {} ", command.get_name())));
+        let name = command.get_name();
+        let is_further = |line: &str| line.starts_with("Further") && line.split([' ', ',']).any(|word| word == name);
+        let rows = text.lines().filter(|line| line.starts_with(&format!("  {name} ")) || is_further(line));
         assert_eq!(rows.count(), 1, "{}:\n{text}", command.get_name());
     }
 }

@@ -23,7 +23,7 @@ use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
-const MAX_DECRYPTED_FILES: u32 = 3;
+const MAX_FAILED_DECRYPTIONS: u32 = 3;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -33,8 +33,8 @@ Examples:
   # Print one line for each archive, grouped by series
   veritar show /backups
 
-The exit codes are those of `veritar verify --allow-unknown`, except that only
-three encrypted members are opened besides those that are named like a backup.";
+The exit codes are those of `veritar verify --allow-unknown`. If your secrets
+open none of the first three encrypted members, only inner backups are tried.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, mut_arg("quiet", |quiet| quiet.help("Do not show progress").long_help(None)))]
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     batch.exclusions = Arc::clone(found.exclusions());
     batch.inside = options::inside(&args.reading);
     batch.survey.wants_overview = true;
-    batch.survey.max_decrypted_files = Some(MAX_DECRYPTED_FILES);
+    batch.survey.max_failed_decryptions = Some(MAX_FAILED_DECRYPTIONS);
     let settings = read_settings(&args.reading.keys, &batch.inside, &[]);
     let settings = stored.is_open().then(|| OverviewSettings::new(&batch.options, &settings)).flatten();
     let threads = batch.options.read.threads;

@@ -19,6 +19,7 @@ use super::spool::Spool;
 use crate::cli::args::inputs::{Inputs, metadata_of};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
+use crate::cli::terminal::url_secrets::without_url_secrets;
 
 /// The prefixes of paths that refer to open file descriptors. Reports are appended to these, because truncating would
 /// destroy earlier output.
@@ -62,7 +63,8 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
     fn check_directory(&self) -> Result<(), CliError> {
         let directory = self.path.parent().filter(|directory| !directory.as_os_str().is_empty() && !directory.is_dir());
         let Some(directory) = directory else { return Ok(()) };
-        let message = format!("the directory {} of --report does not exist; create it", escaped_path(directory));
+        let directory = without_url_secrets(&escaped_path(directory).to_string());
+        let message = format!("the directory {directory} of --report does not exist; create it");
         if output::text().width().is_some() {
             return Err(CliError::InputOutput(message));
         }

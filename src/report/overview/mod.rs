@@ -37,6 +37,9 @@ pub struct ShownArchive {
     products: Vec<Product>,
     made: Option<Made>,
     files: u64,
+    /// The number of encrypted members and inner archives that could not be opened, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unopened: Option<u64>,
     content_bytes: u64,
     oldest_file: Option<Timestamp>,
     newest_file: Option<Timestamp>,
@@ -140,6 +143,7 @@ impl ShownArchive {
                 according_to: Cow::Borrowed(if verified.made().is_some() { "its content" } else { "its receipt" }),
             }),
             files: verified.inventory.files,
+            unopened: verified.contents.counts.map(|counts| counts.not_checked).filter(|count| *count > 0),
             content_bytes: if overview.bytes > 0 { overview.bytes } else { verified.inventory.content_bytes },
             oldest_file: overview.dates.and_then(|(oldest, _)| time(oldest)),
             newest_file: overview.dates.and_then(|(_, newest)| time(newest)),

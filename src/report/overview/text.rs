@@ -83,6 +83,8 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
         let found = format!("{start}{}", as_many_as_fit(keys.paths.clone(), room.saturating_sub(start.len())));
         rows.push(("private keys", if keys.members == 0 { "none found".to_owned() } else { found }));
     }
+    let unopened = archive.unopened.map(|count| counted(count, "member"));
+    rows.extend(unopened.map(|members| ("not checked", format!("the inside of {members}; see `veritar verify -v`"))));
     for (kind, names) in &archive.cluster {
         rows.push((kind, format!("{}: {}", names.len(), as_many_as_fit(names.clone(), room - 7))));
     }

@@ -12,6 +12,7 @@ use std::io;
 use anstyle::Style;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_message, escaped_short, human_bytes};
+use veritar_history::suggests_data_loss;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Verification};
 
@@ -31,7 +32,7 @@ const PASS_LINES: usize = 5;
 const MIN_NAME_COLUMNS: usize = 20;
 
 pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
-    let warnings = warnings(outcome);
+    let mut warnings = warnings(outcome);
     let result = match warnings.len() {
         0 => "no problems found".to_owned(),
         _ if doubt(outcome).is_some() => "possibly damaged (see --verbose)".to_owned(),
@@ -58,6 +59,9 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
         .findings
         .iter()
         .filter(|finding| finding.severity == Severity::Info && RESTORE_ADVICE.contains(&finding.code));
+    // A warning about lost data comes first, and a repeated warning must not hide another.
+    warnings.sort_by_key(|warning| !suggests_data_loss(warning.code));
+    warnings.dedup_by_key(|warning| (warning.code.id, warning.message.clone()));
     let mut extra_rows: Vec<Row> = warnings.into_iter().chain(advice).take(PASS_LINES).map(Row::of_finding).collect();
     extra_rows.extend(not_included(outcome));
     for mut row in extra_rows {

@@ -27,7 +27,9 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         version: fact("server-version"),
         is_packed: false,
         is_empty: fact(EMPTY_FACT).is_some(),
-        replica: fact("membership").zip(revision).map(|(membership, revision)| Replica { membership, revision }),
+        replica: fact("membership")
+            .zip(revision)
+            .map(|(membership, revision)| Box::new(Replica { membership, revision })),
     })
 }
 

@@ -140,7 +140,7 @@ impl<'s> ContentCheck<'s> {
         self.held_bytes = bytes;
     }
 
-    /// See [`SurveyRequest::max_decrypted_files`](crate::SurveyRequest::max_decrypted_files).
+    /// See [`SurveyRequest::max_failed_decryptions`](crate::SurveyRequest::max_failed_decryptions).
     pub(crate) fn limit_decryption(&mut self, files: Option<u32>) {
         self.secrets.ordinary_tries = files;
     }
@@ -243,7 +243,7 @@ impl<'s> ContentCheck<'s> {
                     result.unreadable = Some(Unreadable::NoSecret);
                 }
                 if result.is_encrypted {
-                    self.secrets.end_encrypted_member();
+                    self.secrets.end_encrypted_member(result.unreadable.is_none());
                 }
                 Some(result)
             }

@@ -34,8 +34,9 @@ impl<'s> MemberSecrets<'s> {
         self.is_ordinary = !is_named_like_backup;
     }
 
-    pub(super) fn end_encrypted_member(&mut self) {
-        self.ordinary_tries = self.ordinary_tries.map(|tries| tries.saturating_sub(self.is_ordinary.into()));
+    pub(super) fn end_encrypted_member(&mut self, was_opened: bool) {
+        let tries = self.ordinary_tries.filter(|_| !was_opened);
+        self.ordinary_tries = tries.map(|tries| tries.saturating_sub(self.is_ordinary.into()));
     }
 
     /// Whether a member has needed a secret, but the user gave none.

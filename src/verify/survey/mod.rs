@@ -23,9 +23,9 @@ pub struct SurveyRequest {
     pub wants_overview: bool,
     /// Whether the members are not searched for private keys, because no report lists those.
     pub skips_secrets: bool,
-    /// Limits the encrypted members on which the secrets are tried, apart from those that are named like a backup. Each
-    /// has its own salt, so each costs a key derivation.
-    pub max_decrypted_files: Option<u32>,
+    /// If the secrets open none of this many encrypted members, they are only tried on those that are named like a
+    /// backup. Each member has its own salt, so each costs a key derivation.
+    pub max_failed_decryptions: Option<u32>,
     /// Whether the facts list the configs of Interlock and the settings of overlay networks.
     pub wants_swarm_settings: bool,
     /// Present if the facts get a [`Profile`](veritar_history::Profile). It has the paths that the user watches.

@@ -232,7 +232,7 @@ impl<'s> Verifier<'s> {
     pub(crate) fn set_survey(&mut self, request: SurveyRequest) {
         let watched = request.profile.as_deref().filter(|_| self.single_file.is_none());
         self.facts.profile = watched.map(|watched| Box::new(ProfileTaker::new(watched)));
-        self.content_check.limit_decryption(request.max_decrypted_files);
+        self.content_check.limit_decryption(request.max_failed_decryptions);
         self.secret_members.is_skipped = request.skips_secrets;
         self.survey = Survey::of(request);
     }

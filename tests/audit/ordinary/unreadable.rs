@@ -118,7 +118,7 @@ fn the_steps_recover_a_lost_item_from_the_last_intact_copy() {
         let second = shell.ok("ls b/* | grep -v json | sed -n 2p");
         assert!(finding.unwrap()["help"].as_str().unwrap().contains(second.trim()), "{night} {results}: {finding:?}");
 
-        shell.ok(series["steps"].as_array().unwrap().last().unwrap()["command"].as_str().unwrap());
+        shell.ok(series["steps"].as_array().unwrap().iter().rev().find_map(|step| step["command"].as_str()).unwrap());
         let newest_order =
             "sqlite3 new.db \".read $(find recovered-* -name shop.sql)\" 'SELECT max(value) FROM orders'";
         assert_eq!(shell.ok(newest_order), "1002\n", "{night} {results}");

@@ -43,9 +43,11 @@ fn gzip_and_zstd_decompress_the_archive() {
         // Without `finish` the archive is truncated.
         let output = Shared::default();
         let mut encoder = encoding.encoder(output.clone()).unwrap();
-        encoder.write_all(&content).unwrap();
+        // zstd collects several windows of data before it writes any.
+        while output.bytes().is_empty() {
+            encoder.write_all(&content).unwrap();
+        }
         drop(encoder);
-        assert!(!output.bytes().is_empty());
         std::fs::write(&path, output.bytes()).unwrap();
         assert!(!run(name, &["-t"], &path).status.success(), "{name}");
     }

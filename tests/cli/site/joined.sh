@@ -110,4 +110,4 @@ has_ready_node second added
 
 # The audit must not present an unused config as the settings of Interlock.
 veritar audit backups --passphrase-file pw --format json | grep -A 3 '"audit/interlock"' > log
-if grep -q $interlock log; then grep -q $interlock-2 log; fi
+grep -q $interlock-2 log

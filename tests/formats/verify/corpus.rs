@@ -231,7 +231,7 @@ const TESTED_BY_MESSAGE: [&str; 5] =
 /// The text of all tests in a folder, without this file.
 fn sources_in(folder: &Path) -> String {
     let files = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
-    let files = files.filter(|path| path.is_dir() || path.extension().is_some_and(|end| end == "rs"));
+    let files = files.filter(|path| path.is_dir() || path.extension().is_some_and(|end| end == "rs" || end == "sh"));
     let others = files.filter(|path| !path.ends_with("it/verify/corpus.rs"));
     others.map(|path| if path.is_dir() { sources_in(&path) } else { std::fs::read_to_string(path).unwrap() }).collect()
 }

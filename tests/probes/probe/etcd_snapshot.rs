@@ -46,6 +46,8 @@ fn facts_are_read_from_the_buckets() {
         // 2 of cluster, 40 revisions, 3 members, 6 of meta.
         ("keys", "51"),
         ("members", "3"),
+        // The sum of the IDs 1, 2 and 3.
+        ("membership", "0000000000000006"),
         ("consistent-index", "77"),
         ("term", "5"),
         ("cluster-version", "3.6.0"),

@@ -105,7 +105,7 @@ type Redundancy = Option<Percent>;
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("quiet", |quiet| quiet.help("Print only failures and new warnings").long_help(QUIET_HELP)))]
 pub(super) struct CommonArgs {
-    /// Directory to write the archive to
+    /// Existing directory to write the archive to
     ///
     /// The directory must exist. It can also be in an object store, such as s3://BUCKET/backups/.
     #[arg(long, value_name = "DIRECTORY", value_parser = OsStringValueParser::new().try_map(Target::parse))]

@@ -26,12 +26,7 @@ const EXAMPLES: &str = r"Examples:
   # Back up the replica on this node
   veritar backup dtr --ucp-url https://ucp.example \
     --ucp-username admin --ucp-password-file admin --ucp-ca ca.pem \
-    --to /backups --passphrase-file pass
-
-  # Show the steps without running them
-  veritar backup dtr --ucp-url https://ucp.example \
-    --ucp-username admin --ucp-password-file admin --ucp-ca ca.pem \
-    --to /backups --passphrase-file pass --dry-run";
+    --to /backups --passphrase-file pass";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES, override_usage = USAGE)]

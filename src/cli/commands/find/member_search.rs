@@ -64,6 +64,8 @@ pub(super) struct ArchiveMembers {
     /// Describes what could not be searched.
     pub(super) gaps: Vec<String>,
     pub(super) is_listing: bool,
+    /// Whether a part could not be read, although no damage was found.
+    pub(super) is_undecided: bool,
     pub(super) charset: Option<Charset>,
     /// The modification time of the newest member, matching or not, in seconds since 1970.
     pub(super) newest: Option<i64>,

@@ -213,7 +213,8 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
         if let Some((_, found)) = archives.first() {
             charset::report_guess(found.charset, &path.name());
         }
-        for (path, found) in archives {
+        for (path, mut found) in archives {
+            found.is_undecided = archive_exit == Exit::Inconclusive;
             for member in &found.replaced {
                 output::print_warning(&format!(
                     "in {path}, only an earlier copy of {} matches; `cat` and `extract` take the last copy",
@@ -277,7 +278,9 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     let mut gaps = Vec::new();
     for SearchedArchive { path, found, is_intact } in searched {
         gaps.extend(found.gaps.iter().map(|gap| format!("in {path}, {gap}")));
-        if !is_intact && !args.salvage {
+        if found.is_undecided {
+            gaps.push(format!("what could not be read of {path}; the error above says why"));
+        } else if !is_intact && !args.salvage {
             gaps.push(format!("the rest of {path}; after damage, try --salvage"));
         }
     }

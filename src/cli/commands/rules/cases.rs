@@ -28,6 +28,11 @@ Examples:
   # Test the built-in rule sets
   veritar rules test cases.toml
 
+The file has a table for each case:
+  [[case]]
+  archive = \"without-database.tar\"
+  verdict = \"fail\"
+
 Exit codes: 0 if every case has the expected result, 1 if any does not, and 4
 if an archive cannot be read.";
 

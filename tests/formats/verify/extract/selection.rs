@@ -51,7 +51,7 @@ fn a_path_that_matches_nothing_is_an_error_with_suggestions() {
     let site = Site::new();
     site.write("archive", pack(&[('f', "app/settings.yml", ""), ('f', "other", "")]));
 
-    for typed in ["settings.yml", "app/setings.yml"] {
+    for typed in ["Settings.yml", "app/setings.yml"] {
         let run = site.extract(&format!("archive other {typed} --to target"));
         assert!(run.assert(1, &["extract/no-match"]).text.contains("app/settings.yml"), "{}", run.text);
     }
