@@ -1,13 +1,14 @@
 //! `verify` leaves out the digests that nothing uses, and no report may show a difference.
 
 use regex::Regex;
+use support::by_tier;
 use support::shell::Shell;
 
 #[test]
 fn every_report_of_the_corpus_equals_that_of_a_run_with_all_digests() {
     let shell = Shell::new(concat!("ln -s ", env!("CARGO_MANIFEST_DIR"), "/corpus ."));
     let times = Regex::new(r#"\d{4}-\d\d-\d\d[T ][\d:.]+|time="[\d.]+"|seconds\S* ?[\d.e-]+|_seconds\{.*"#).unwrap();
-    let formats = "text json jsonl junit sarif github prometheus html".split(' ');
+    let formats = by_tier("junit", "text json jsonl junit sarif github prometheus html").split(' ');
     let options = formats.map(|format| format!("--format {format}")).chain(["-q", "-v"].map(str::to_owned));
     let piped = options.map(|option| format!("veritar verify corpus/ --at 2026-01-01 {option}"));
     let single = "veritar verify corpus/good/ucp-mke-3.4.5.tar";
