@@ -121,7 +121,8 @@ SQL
     assert_eq!(run(lines.replace('\n', "\r\n").as_bytes()).faults(), []);
     let inserts = String::from_utf8(read("dump--inserts.sql")).unwrap();
     assert_eq!(codes(&run(inserts.replace('\n', "\r\n").as_bytes())), ["mangled/newlines"]);
-    assert_eq!(run(&[&dump[..], &dump, b"ANALYZE;\n"].concat()).faults(), []);
+    assert_eq!(run(&[&read("globals.sql")[..], &dump, b"ANALYZE;\n"].concat()).faults(), []);
+    assert_eq!(codes(&run(&dump.repeat(2))), ["sql/overwritten-table"]);
     for cut in ["1\ta", "2\t--", "\nCREATE TABLE", "ADD CONSTRAINT"] {
         let at = lines.find(cut).unwrap() + 2;
         assert_eq!(codes(&run(&[&dump[..at], b"\n", &dump].concat())), ["sql/truncated-dump"], "{cut}");
