@@ -45,7 +45,7 @@ pub enum Command {
 /// The arguments of `veritar extract`.
 #[derive(Debug)]
 pub struct Extraction {
-    /// What is extracted.
+    /// The backup to extract.
     pub source: Source,
     /// The new directory.
     pub target: String,

@@ -17,7 +17,7 @@ pub(crate) struct MemberNames {
     pub(crate) paths: Vec<Vec<u8>>,
 }
 
-/// What an archive has for one typed name.
+/// The members that one typed name may refer to.
 #[derive(Default)]
 struct Candidates {
     name: Vec<u8>,
