@@ -533,3 +533,19 @@ fn missing_archives_do_not_count_and_their_sidecars_expire() {
     // The sequence number of a4 is not reused.
     assert_eq!(series.folder.next_sequence(&"f".into()).unwrap(), 5);
 }
+
+#[test]
+fn a_hold_that_is_set_during_a_run_protects_its_archive() {
+    let series = Series::new((0..50).map(|day| START + day * DAY));
+    let directory = series.target.path();
+    let mut pruner = Pruner::new(&series.folder, Retention { last: 1, ..NONE }, Arc::default());
+    let selected = ["other".into(), "f".into()];
+    let mut results = pruner.prune_each(&selected);
+
+    // The receipts and holds of all series have now been read.
+    results.next().unwrap();
+    fs::write(directory.join("a7.hold"), "").unwrap();
+
+    assert_eq!(results.next().unwrap().archives.len(), 48);
+    assert!(directory.join("a7").exists() && directory.join("a50").exists());
+}

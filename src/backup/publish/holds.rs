@@ -8,6 +8,7 @@
 //! series`.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 
 use veritar_core::decode_text;
 
@@ -58,6 +59,17 @@ pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, Publis
         held.insert(archive.to_owned(), String::from_utf8_lossy(&decode_text(&reason)).trim().to_owned());
     }
     Ok(held)
+}
+
+/// Returns whether an archive has a hold file now. Unlike [`Files::exists`], this does not rely on an earlier listing.
+pub(super) fn has_hold_file(files: &dyn Files, archive: &str) -> Result<bool, PublishError> {
+    let name = names::hold(archive);
+    match files.read(&name, 1) {
+        Ok(_) => Ok(true),
+        // S3 denies access to a missing object if the credentials may list only a part of the bucket.
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => files.exists(&name),
+        Err(error) => Err(PublishError::io("read", files.path_of(&name))(error)),
+    }
 }
 
 /// Writes a hold file for each hold that an earlier release recorded only in the series decisions.

@@ -45,6 +45,11 @@ pub struct Expired {
 }
 
 impl Expired {
+    /// Reports why the policy could not be applied.
+    fn nothing(reason: &str) -> Self {
+        Self { warnings: vec![format!("no archive was deleted: {reason}")], ..Self::default() }
+    }
+
     /// Returns the number of archives that have expired, and are kept only for the sake of incremental backups.
     pub(crate) fn kept_for_increments(&self) -> usize {
         self.kept.iter().filter(|(_, reasons)| reasons[..] == [KeepReason::NeededByIncremental]).count()
@@ -110,7 +115,7 @@ impl Pruner {
     }
 
     /// Like [`Self::prune`] for one series after another. The receipts are read again only once that takes a small part
-    /// of the time, because an object store has no lock, and a hold may be set while large archives are checked.
+    /// of the time, because an object store has no lock, and may change while large archives are checked.
     pub fn prune_each<'a>(&'a mut self, series: &'a [SeriesId]) -> impl Iterator<Item = Expired> + 'a {
         /// The receipts are used for this many times as long as it took to read them.
         const REUSE_FACTOR: u32 = 10;
@@ -190,9 +195,7 @@ impl Pruner {
         }
         let mut inventory = match self.inventory(mode) {
             Ok(inventory) => inventory,
-            Err(reason) => {
-                return Expired { warnings: vec![format!("no archive was deleted: {reason}")], ..Expired::default() };
-            }
+            Err(reason) => return Expired::nothing(&reason),
         };
         inventory.archives.extend(next);
         let Some(series) = select(&inventory) else { return Expired::default() };
@@ -209,10 +212,20 @@ impl Pruner {
         jobs: JobSelection,
         mode: Mode,
     ) -> Expired {
-        // Each round settles the condition of one archive, so the loop ends.
+        // Each round settles the condition of one archive, or finds its hold, so the loop ends.
         loop {
             let plan = plan_at(inventory, series, positions, &self.policy, jobs);
-            let Some(receipt) = plan.to_check.first() else { return self.apply(&plan, mode) };
+            let Some(receipt) = plan.to_check.first() else {
+                let held = match self.newly_held(&plan) {
+                    Ok(Some(name)) => name,
+                    Ok(None) => return self.apply(&plan, mode),
+                    Err(error) => return Expired::nothing(&error.to_string()),
+                };
+                for stored in inventory.archives.iter_mut().filter(|stored| stored.receipt.archive == held) {
+                    stored.is_held = true;
+                }
+                continue;
+            };
 
             let name = receipt.archive.clone();
             let condition = self.check(receipt).clone();
@@ -220,6 +233,17 @@ impl Pruner {
                 stored.condition = condition.clone();
             }
         }
+    }
+
+    /// Returns an archive that `plan` would delete, but that has been held since the inventory was taken. Checking the
+    /// archives can take hours, and neither an object store nor a user who copies a hold file waits for a lock.
+    fn newly_held(&self, plan: &DeletionPlan<'_>) -> Result<Option<String>, PublishError> {
+        for deletion in &plan.deletions {
+            if holds::has_hold_file(&*self.files, &deletion.receipt.archive)? {
+                return Ok(Some(deletion.receipt.archive.clone()));
+            }
+        }
+        Ok(None)
     }
 
     /// Collects the facts about the directory, or returns the reason why they cannot be trusted.
