@@ -24,6 +24,7 @@ mod probes;
 mod raft;
 mod rules;
 mod salvage;
+mod search;
 mod seeds;
 mod sql;
 mod tar_seeds;
@@ -65,6 +66,7 @@ pub const TARGETS: &[Target] = &[
     Target::new("probe_catalog", probe_catalog::probe_catalog, probe_catalog::seeds),
     Target::new("listings", listings::listings, listings::seeds),
     Target::new("member_lists", member_lists::member_lists, member_lists::seeds),
+    Target::new("search", search::search, search::seeds),
     Target::new("documents", documents::documents, documents::seeds),
     Target::new("texts", texts::texts, texts::seeds),
     Target::new("rule_file", rules::rule_file, rules::seeds),
