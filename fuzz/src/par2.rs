@@ -4,8 +4,7 @@ use std::io::Cursor;
 
 use tempfile::TempDir;
 use veritar_core::{ChecksumAlgorithm, Limits};
-use veritar_io::ArchivePath;
-use veritar_probe::{ChecksumAlgorithms, ChecksumHasher};
+use veritar_io::{ArchivePath, ChecksumAlgorithms, ChecksumHasher};
 use veritar_verify::Parity;
 
 use crate::seeds::{self, Seeds};

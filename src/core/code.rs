@@ -148,6 +148,10 @@ codes! {
         "file differs from its recorded digest or size",
         "The file was damaged or changed after its digest was recorded, or the digest belongs to another file.",
         "Get another copy. If the backup was replaced on purpose, record its new digest.";
+    SOURCE_DIFFERS = "source/differs", Warning(Alarm), Fail,
+        "file differs from a checksum that may describe something else",
+        "The archive does not match a checksum file or the PAR2 files next to it. If those were written for this archive, it is damaged. However, they may describe an earlier backup, or another file such as the uncompressed content.",
+        "Compare the archive with another copy. If it is intact, write the checksum file or the PAR2 files again, or delete them.";
     SOURCE_NOT_COMPARED = "source/not-compared", Warning(Routine), Inconclusive,
         "recorded digest cannot be read",
         "The receipt or checksum file next to the archive is damaged or unreadable. veritar therefore cannot tell whether the archive has changed.",

@@ -40,6 +40,7 @@
 //!   request is sent for a missing one. If the object has been replaced since the listing, the object and its sidecar
 //!   files are requested again.
 
+mod checksums;
 mod parallel;
 mod path;
 pub mod platform;
@@ -48,6 +49,7 @@ mod source;
 #[cfg(feature = "tls")]
 mod tls;
 
+pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
 pub use parallel::map_in_parallel;
 pub use path::{
     ArchivePath, Child, StoredObject, file_version, hash_file_times, hash_file_times_if_exists, read_up_to,

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use veritar_core::Limits;
+use veritar_io::ChecksumAlgorithms;
 
-use crate::checksums::ChecksumAlgorithms;
 use crate::evidence::Evidence;
 use crate::result::ProbeResult;
 

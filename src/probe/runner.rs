@@ -5,9 +5,9 @@
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, escaped_short, normalized, parent_path};
-use veritar_io::zeros;
+use veritar_io::{ChecksumAlgorithms, zeros};
 
-use crate::checksums::{ChecksumAlgorithms, resolve};
+use crate::checksums::resolve;
 use crate::evidence::Evidence;
 use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;

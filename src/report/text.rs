@@ -382,7 +382,7 @@ pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
     is_tar
         && !has_content_rules
         && !has_found_change
-        && outcome.compared.is_empty()
+        && outcome.compared.iter().all(|comparison| comparison.agrees.is_none())
         && outcome.packaging().layers.is_empty()
 }
 

@@ -19,6 +19,7 @@ use veritar_io::{ArchivePath, Child};
 use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
 use crate::archive::Archive;
+use crate::compare::Record;
 use crate::conclusion::ReadArchive;
 use crate::error::Error;
 use crate::members::MemberDigest;
@@ -26,6 +27,7 @@ use crate::objects::pack_objects;
 use crate::records::{self, FolderChecksums};
 use crate::search::{Exclusions, FileKind, kind_of};
 use crate::settle::ComparedRecords;
+use crate::sidecars::compare_file;
 
 /// A directory that is checked with the same rules as an archive of that directory.
 pub(crate) struct PackedDirectory {
@@ -108,21 +110,27 @@ impl PackedDirectory {
         };
 
         let mut archive = archive?;
-        let members = archive.verified.iter().flat_map(|verified| &verified.members);
-        archive.sidecar_findings = members.flat_map(|member| self.compare(member, lists)).collect();
+        for member in archive.verified.iter().flat_map(|verified| &verified.members) {
+            archive.sidecar_findings.extend(self.compare(member, lists)?);
+        }
         Ok(ReadArchive { in_use, excluded: exclusions.patterns().map(str::to_owned).collect(), ..archive })
     }
 
     /// Compares a file with the checksums in its sidecar files, and returns a finding for each mismatch.
-    fn compare(&self, member: &MemberDigest, lists: &FolderChecksums) -> Vec<Finding> {
+    fn compare(&self, member: &MemberDigest, lists: &FolderChecksums) -> Result<Vec<Finding>, Error> {
         let path = normalized(&member.path);
-        let Some(file) = self.file_to_compare(&path) else { return Vec::new() };
-        let Some(digests) = member.digests else { return Vec::new() };
+        let Some(file) = self.file_to_compare(&path) else { return Ok(Vec::new()) };
+        let Some(digests) = member.digests else { return Ok(Vec::new()) };
 
         let records = records::sidecar_records(&file, &[], lists);
-        let compared = ComparedRecords::of(&records, |record| record.compare(&digests, member.size, &[]));
-        let mismatches = compared.findings.into_iter().filter(|finding| finding.code == &code::SOURCE_DIGEST);
-        mismatches.map(|finding| Finding { location: Location::whole().of_entry(&path), ..finding }).collect()
+        let compared = if records.iter().any(Record::has_other_algorithm) {
+            compare_file(&file, &records, 1)?
+        } else {
+            ComparedRecords::of(&records, |record| record.compare(&digests, member.size, &[]))
+        };
+        let is_mismatch = |finding: &Finding| [&code::SOURCE_DIGEST, &code::SOURCE_DIFFERS].contains(&finding.code);
+        let mismatches = compared.findings.into_iter().filter(is_mismatch);
+        Ok(mismatches.map(|finding| Finding { location: Location::whole().of_entry(&path), ..finding }).collect())
     }
 
     /// Returns the file that the member at `path` was packed from, if that file may have sidecar checksums.

@@ -144,19 +144,24 @@ pub(crate) fn read_inside(
     Ok(outcomes)
 }
 
-/// Gives `read` its verdict. For a damaged file with PAR2 files, a further finding says whether they can repair it.
+/// Gives `read` its verdict. If the file has PAR2 files, further findings say whether it differs from them, and whether
+/// they can repair it.
 fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verification {
     let location = read.location.take().filter(|_| read.split.is_none());
+    let files =
+        read.split.as_ref().map_or_else(|| Vec::from_iter(location.clone()), |split| split.paths_with_own_checksums());
     let records = std::mem::take(&mut read.records);
     let directories = Arc::clone(&read.directories);
 
     #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
     let mut verification = read.conclude(options);
     #[cfg(feature = "parity")]
+    crate::recovery::find_change(&mut verification, &files, &directories, options);
+    #[cfg(feature = "parity")]
     if let Some(location) = location {
         crate::recovery::add_finding(&mut verification.outcome, &location, &records, &directories, options);
     }
     #[cfg(not(feature = "parity"))]
-    drop((location, records, directories));
+    drop((location, files, records, directories));
     verification
 }

@@ -197,6 +197,7 @@ pub(crate) fn is_named_like_encrypted(file_name: Option<&str>) -> bool {
 pub(crate) struct ComparedRecords {
     pub(crate) comparisons: Vec<Comparison>,
     pub(crate) findings: Vec<Finding>,
+    pub(crate) has_matching_digest: bool,
     /// See [`Record::proves_publication`].
     pub(crate) is_published: bool,
 }
@@ -210,7 +211,7 @@ impl ComparedRecords {
         let mut signatures = file.signatures().iter();
         let compared = Self::of(records, |record| {
             let results = if record.signatures().is_some() { signatures.next() } else { None };
-            record.compare(&digests, file.bytes(), results.map_or(&[], Vec::as_slice))
+            record.compare_all(&digests, file.checksums(), file.bytes(), results.map_or(&[], Vec::as_slice))
         });
         Self { is_published: records.iter().any(|record| record.proves_publication(&digests)), ..compared }
     }
@@ -234,14 +235,14 @@ impl ComparedRecords {
     pub(crate) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
         let mut compared = Self::default();
         let results: Vec<(Comparison, Vec<Finding>)> = records.iter().map(compare).collect();
-        let has_matching_digest = records
+        compared.has_matching_digest = records
             .iter()
             .zip(&results)
-            .any(|(record, (comparison, _))| record.hashes().any() && comparison.agrees == Some(true));
+            .any(|(record, (comparison, _))| record.has_digest() && comparison.agrees == Some(true));
 
         for (record, (mut comparison, findings)) in records.iter().zip(results) {
             let is_mismatch = comparison.agrees == Some(false);
-            let is_outdated = is_mismatch && has_matching_digest && record.may_be_outdated();
+            let is_outdated = is_mismatch && compared.has_matching_digest && record.may_be_outdated();
             if is_outdated {
                 comparison.meaning = "outdated, because another recorded digest matches this file";
             } else {

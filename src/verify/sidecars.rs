@@ -16,7 +16,7 @@ use veritar_rule::RuleEvaluator;
 
 use crate::archive::Archive;
 use crate::backup_manifest::{BackupManifest, sibling_names_without_signatures};
-use crate::compare::Record;
+use crate::compare::{Record, other_algorithms};
 use crate::content::ContentCheck;
 use crate::digest::{ArchiveHasher, hash_source};
 use crate::error::Error;
@@ -81,7 +81,8 @@ pub(crate) fn compare_file(path: &ArchivePath, records: &[Record], threads: usiz
         return Ok(ComparedRecords::default());
     };
     let (source, _) = Archive::of_file(path).open()?;
-    let (mut source, digests) = hash_source(source, ArchiveHasher::new(hashes, Vec::new()), threads);
+    let hasher = ArchiveHasher::new(hashes, Vec::new()).with_checksums(other_algorithms(records));
+    let (mut source, digests) = hash_source(source, hasher, threads);
     let input_error = |error| Error::Input { archive: path.name(), error };
     while source.take(CHUNK_BYTES).map_err(input_error)?.is_some() {}
     source.check_unchanged().map_err(input_error)?;

@@ -170,8 +170,6 @@ fn lists_that_may_have_the_archive_are_reported() {
     let folder = Folder::new();
     let (md5, sha256) = ("d41d8cd98f00b204e9800998ecf8427e", digest(&folder.bytes));
     for (name, content, is_reported) in [
-        ("backup.tar.md5", format!("{md5}  backup.tar\n"), true),
-        ("MD5SUMS", format!("{md5}  backup.tar\n"), true),
         ("MD5SUMS", format!("{md5}  other.tar\n"), false),
         ("SHA256SUMS", format!("SHA256  {sha256}  D:\\backups\\ba...\r\n"), true),
         ("SHA256SUMS", sha256.clone(), true),
@@ -186,24 +184,6 @@ fn lists_that_may_have_the_archive_are_reported() {
         let is_list = name == "SHA256SUMS";
         assert_eq!(has(&folder.verify(&[]).1, "source/not-compared"), is_list, "{name} {content}");
         folder.remove("backup.tar.sha256");
-        folder.remove(name);
-    }
-}
-
-#[test]
-fn correct_lists_of_other_algorithms_cause_no_warning() {
-    let folder = Folder::new();
-    let list = |digest: &[u8]| format!("{}  backup.tar\n", hex(digest));
-    for (name, content) in [
-        ("backup.tar.md5", list(&<md5::Md5 as md5::Digest>::digest(&folder.bytes))),
-        ("backup.tar.sha1", list(&sha1::Sha1::digest(&folder.bytes))),
-        ("SHA512SUMS", list(&sha2::Sha512::digest(&folder.bytes))),
-    ] {
-        folder.write(name, content);
-        let (code, report) = folder.verify(&["--severity", "rule/not-encrypted=info", "--fail-on", "warning"]);
-        assert_eq!(code, 0, "{name}: {report}");
-        // It was not compared, and the report does not hide that.
-        assert!(has(&report, "source/not-compared") && report["compared"][0]["agrees"].is_null(), "{name}: {report}");
         folder.remove(name);
     }
 }

@@ -23,6 +23,7 @@ mod many;
 mod names;
 mod needed_digests;
 mod old_archives;
+mod other_checksums;
 mod outputs;
 mod passphrase_files;
 mod project;

@@ -78,6 +78,9 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
     // archive to the list does not invalidate the result.
     for list in records_in_shared_lists(archive, checksums) {
         hasher.update(format!(" {}", encoding::checksum_record(list.digests(), list.unreadable_reason())).as_bytes());
+        for checksum in list.other_checksums() {
+            hasher.update(checksum);
+        }
     }
     Ok(hasher.finalize().to_string())
 }

@@ -102,7 +102,7 @@ pub(crate) struct Verify {
     /// Require this digest of the archive file: sha256:HEX or blake3:HEX
     #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     pub(crate) digest: Option<String>,
-    /// Require that this file of SHA-256 checksums lists the archive (repeatable)
+    /// Require that this checksum file lists the archive (repeatable)
     ///
     /// Even without this option, veritar reads the checksum files that it finds next to the archive. It also reads the
     /// receipt (NAME.manifest.json) and the signatures (NAME.sig, NAME.asc) there.

@@ -9,7 +9,8 @@ use veritar_core::{MAX_FAULTS_PER_CODE, to_u64};
 use crate::text_or_bytes::TextOrBytes;
 
 /// The warnings that mean that data may have been lost, although there is also a harmless explanation.
-const LOSS_WARNINGS: [&Code; 6] = [
+const LOSS_WARNINGS: [&Code; 7] = [
+    &code::SOURCE_DIFFERS,
     &code::CHECKSUM_DIFFERS,
     &code::CHECKSUM_MISSING,
     &code::COMPRESSED_ZEROS,

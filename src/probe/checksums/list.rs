@@ -9,10 +9,11 @@ use std::collections::BTreeSet;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Limits, TextDecoder, split_path, to_usize};
+use veritar_io::ChecksumAlgorithms;
 
 use super::backup_manifest::{ManifestItem, ManifestReader};
 use super::mtree::{InvalidLine, Mtree};
-use super::{ChecksumAlgorithms, File, FileContent, FileTable, WalRange, resolve};
+use super::{File, FileContent, FileTable, WalRange, resolve};
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};

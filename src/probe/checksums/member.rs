@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use veritar_core::ChecksumAlgorithm;
 use veritar_core::known_size;
+use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
-use super::algorithm::ChecksumHasher;
-use super::{ChecksumAlgorithms, FileTable};
+use super::FileTable;
 use crate::evidence::Evidence;
 use crate::kind::{DigestScope, Probe, ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;

@@ -12,7 +12,6 @@
 //! The caller supplies the SHA-256 of each member, because it computes that anyway. Other digests are computed only if
 //! the archive matches a rule set with `[[checksums]]`. [`incidental`] compares the lists that no rule asks for.
 
-mod algorithm;
 mod archive_files;
 mod backup_manifest;
 mod comparison;
@@ -27,8 +26,6 @@ mod packed_backups;
 mod relocation;
 mod table;
 
-pub use algorithm::ChecksumAlgorithms;
-pub use algorithm::ChecksumHasher;
 pub use archive_files::ArchiveFiles;
 pub(crate) use backup_manifest::WalRange;
 pub(crate) use backup_manifest::parse_lsn;

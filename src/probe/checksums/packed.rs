@@ -9,9 +9,9 @@ use std::sync::{Arc, OnceLock};
 use veritar_core::{
     ChecksumAlgorithm, Entry, EntryKind, base_name, code, escaped_short, normalized, parent_path, to_usize,
 };
+use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
-use super::algorithm::ChecksumHasher;
-use super::{ChecksumAlgorithms, FileTable, resolve};
+use super::{FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::kind::ProbeInput;
 use crate::postgres::{DataFile, WalReader, WalSegment, is_data_file, read_data_file};

@@ -10,10 +10,10 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use flate2::{Decompress, FlushDecompress, Status};
 use veritar_core::{ChecksumAlgorithm, to_u64, to_usize};
+use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
 use super::encoding::{ObjectHeader, ObjectKind, apply_delta, read_number};
 use super::header::Tip;
-use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 
 /// The capacity of each of the two caches: one for commits and tags, and one for files and directories.
 const MAX_KEPT_BYTES: usize = 32 << 20;

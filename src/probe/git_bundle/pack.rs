@@ -1,11 +1,11 @@
 //! The pack of a bundle: a header, compressed objects, and a checksum of both (gitformat-pack(5)).
 
 use veritar_core::{ChecksumAlgorithm, to_u64};
+use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
 use super::damaged;
 use super::header::BundleHeader;
 use super::objects::{ObjectSearch, SearchOutcome};
-use crate::checksums::{ChecksumAlgorithms, ChecksumHasher};
 use crate::result::ContentFault;
 
 /// The header consists of `PACK`, the version and the number of objects, with four bytes each.

@@ -140,7 +140,11 @@ pub fn checks_made(outcome: &Verification) -> Vec<String> {
         checks.push("signature".to_owned());
     }
     for comparison in outcome.compared.iter().filter(|comparison| comparison.agrees == Some(true)) {
-        checks.push(compared_with(&comparison.with, &outcome.source));
+        // All parts of a split archive can be compared with the same list.
+        let check = compared_with(&comparison.with, &outcome.source);
+        if checks.last() != Some(&check) {
+            checks.push(check);
+        }
     }
     checks.extend(
         (outcome.contents.required_paths > 0).then(|| counted(outcome.contents.required_paths, "required path")),

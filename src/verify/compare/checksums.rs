@@ -10,6 +10,7 @@ use std::path::{Component, Path, PathBuf};
 
 use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, composed, decode_text, unix_name};
 
+use super::other_checksum::{Checksum, OtherChecksums};
 use super::{RecordContent, RecordedDigest};
 
 /// The origin of a checksum file, which decides how its file names are compared with the path of the archive.
@@ -23,18 +24,17 @@ pub enum ChecksumScope {
     /// A file such as `NAME.sha256`. If it has a single digest, the file name next to that digest is ignored, because
     /// the archive may have been renamed.
     Archive,
+    /// The checksum file of another archive with a shorter name, such as `a.tar.md5` for `a.tar.1`. It is ignored
+    /// unless a line has the path of this archive.
+    OtherArchive,
     /// A file given with `--checksums`. A matching file name is enough, because the list may come from anywhere.
     Given,
 }
 
-/// The reason for not using a list that has a checksum of the archive, but not its SHA-256.
-pub(super) const OTHER_ALGORITHM: &str =
-    "it has no SHA-256 checksum of the archive, and other algorithms are not compared; write one with `sha256sum`";
-
 /// A line with a digest.
 struct Line {
-    /// The digest, or `None` if it is not a SHA-256.
-    sha256: Option<[u8; 32]>,
+    /// The digest, or `None` if the line only names a file.
+    checksum: Option<Checksum>,
     /// The file name, or `None` if the line has only a digest.
     name: Option<PathBuf>,
     /// Whether this is a second spelling of the previous line. A name with backslashes is stored twice: first with
@@ -75,8 +75,6 @@ impl ChecksumList {
     }
 
     fn add(&mut self, file: ListedFile) {
-        let sha256 = file.digest.filter(|(algorithm, _)| *algorithm == ChecksumAlgorithm::Sha256);
-        let sha256 = sha256.and_then(|(_, digest)| digest.try_into().ok());
         // The name gets two spellings, both in the composed form of Unicode (NFC). `written` keeps any backslashes, and
         // `unix` has slashes in their place.
         let written = composed(&file.name);
@@ -86,9 +84,9 @@ impl ChecksumList {
         }
 
         let path = |name: &[u8]| (!name.is_empty()).then(|| PathBuf::from(OsStr::from_bytes(name)));
-        self.add_line(Line { sha256, name: path(&unix), is_second_spelling: false });
+        self.add_line(Line { checksum: file.digest.clone(), name: path(&unix), is_second_spelling: false });
         if written != unix {
-            self.add_line(Line { sha256, name: path(&written), is_second_spelling: true });
+            self.add_line(Line { checksum: file.digest.clone(), name: path(&written), is_second_spelling: true });
         }
     }
 
@@ -125,8 +123,11 @@ impl ChecksumList {
         if !digests.is_empty() {
             return RecordContent::Digests(digests);
         }
+        if let Some(checksums) = other_checksums(&lines, &paths) {
+            return RecordContent::OtherChecksums(checksums);
+        }
         if !lines.is_empty() {
-            return RecordContent::Unreadable(OTHER_ALGORITHM.to_owned());
+            return RecordContent::Unreadable("it lists the archive without a checksum".to_owned());
         }
         match self.reason_for_doubt(&paths) {
             Some(reason) => RecordContent::Unreadable(reason),
@@ -138,7 +139,7 @@ impl ChecksumList {
     /// the archive anyway, such as a garbled name. Returns `None` if the list is clearly about other files.
     fn reason_for_doubt(&self, paths: &[PathBuf]) -> Option<String> {
         if self.lines.is_empty() {
-            return Some("it has no SHA-256 checksums".to_owned());
+            return Some("it has no checksums".to_owned());
         }
         if self.lines.iter().all(|line| line.name.is_none()) {
             return Some("its checksums have no file names; write it again with `sha256sum`".to_owned());
@@ -207,8 +208,21 @@ impl ChecksumList {
 
     /// Whether all lines have the same digest.
     fn has_single_digest(&self) -> bool {
-        self.lines.windows(2).all(|pair| pair[0].sha256 == pair[1].sha256)
+        self.lines.windows(2).all(|pair| pair[0].checksum == pair[1].checksum)
     }
+}
+
+/// Selects the checksums with the strongest algorithm among the `lines` about an archive.
+fn other_checksums(lines: &[&Line], paths: &[PathBuf]) -> Option<OtherChecksums> {
+    let checksums = || lines.iter().filter_map(|line| line.checksum.as_ref());
+    let algorithm = checksums().map(|(algorithm, _)| *algorithm).max()?;
+    let digests = checksums().filter(|(own, _)| *own == algorithm).map(|(_, digest)| digest.clone()).collect();
+
+    // `md5sum` calls standard input `-`, and OpenSSL calls it `stdin`.
+    let has_name =
+        |line: &Line| line.name.as_deref().is_some_and(|name| !["-", "stdin"].map(Path::new).contains(&name));
+    let has_other_name = lines.iter().all(|line| has_name(line) && !line.has_file_name(paths));
+    Some(OtherChecksums { algorithm, digests, has_other_name })
 }
 
 /// Whether one of `paths` ends with `name`. An empty name matches none of them.
@@ -243,7 +257,9 @@ fn could_name(listed: &[u8], path: &Path) -> bool {
 
 impl Line {
     fn digest(&self) -> Option<RecordedDigest> {
-        self.sha256.map(|sha256| RecordedDigest { sha256: Some(sha256), ..RecordedDigest::default() })
+        let Some((ChecksumAlgorithm::Sha256, digest)) = &self.checksum else { return None };
+        let sha256 = digest.as_slice().try_into().ok()?;
+        Some(RecordedDigest { sha256: Some(sha256), ..RecordedDigest::default() })
     }
 
     /// Returns the directory that the name begins with, if it is a relative path with a directory.
@@ -376,8 +392,7 @@ mod tests {
 
     #[test]
     fn damaged_files_are_unreadable() {
-        for text in ["", "\n", &A[1..], "d41d8cd98f00b204e9800998ecf8427e  a b.tar", &format!("{A}0  a b.tar"), "\u{0}"]
-        {
+        for text in ["", "\n", &A[1..], &format!("{A}0  a b.tar"), "\u{0}"] {
             for scope in [ChecksumScope::Directory, ChecksumScope::Archive, ChecksumScope::Given] {
                 assert!(matches!(parse(text.as_bytes(), &[], scope), RecordContent::Unreadable(_)), "{text}");
             }
@@ -414,7 +429,7 @@ mod tests {
             (format!("SHA256  {A}  C:\\Users\\me\\back...").into_bytes(), true),
             (A.as_bytes().to_vec(), true),
             (format!("{A}  MüLLER.TAR").into_bytes(), true),
-            (b"d41d8cd98f00b204e9800998ecf8427e  M\xc3\xbcller.tar".to_vec(), true),
+            (b"d41d8cd98f00b204e9800998ecf8427e  M?ller.tar".to_vec(), true),
             (format!("{A}  a\n<td>{A}</td>").into_bytes(), true),
             (format!("{A}  M?ll.tar\n{A}  Möller.tar").into_bytes(), false),
             (b"d41d8cd98f00b204e9800998ecf8427e  a.tar".to_vec(), false),

@@ -9,21 +9,30 @@ mod checksums;
 mod content;
 mod listing;
 pub(crate) mod members;
+mod other_checksum;
 mod receipt;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, decode_text, from_hex, hex};
 use veritar_envelope::{DetachedSignatures, SignatureResult};
+use veritar_io::ChecksumAlgorithms;
 
 use crate::digest::{Digests, HashAlgorithms};
+use other_checksum::{Checksum, OtherChecksums};
 
 pub use checksums::{ChecksumList, ChecksumScope};
 pub use content::ContentSummary;
 pub use listing::{
     ListedOrigin, ListingError, is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
+
+/// These are the values of [`Comparison::meaning`] for a digest that matches, that differs, and that differs but may
+/// not be one of this archive.
+pub(crate) const UNCHANGED: &str = "same digest, which rules out bit rot but not tampering";
+pub(crate) const CHANGED: &str = "the file has changed";
+pub(crate) const POSSIBLY_CHANGED: &str = "the digest differs, but may describe something else";
 
 /// Recorded digests or detached signatures of an archive file.
 #[derive(Clone)]
@@ -48,6 +57,7 @@ pub struct Record {
 enum RecordContent {
     /// The archive file has one of these digests.
     Digests(Vec<RecordedDigest>),
+    OtherChecksums(OtherChecksums),
     Signatures(DetachedSignatures),
     /// The receipt, checksum file or signature file says nothing usable about this archive. The text gives the reason.
     None(&'static str),
@@ -153,16 +163,21 @@ impl Record {
         if let RecordContent::Unreadable(reason) = &self.content { Some(reason) } else { None }
     }
 
-    /// Whether the checksum file has a digest of the archive, but only one that veritar does not compare, such as MD5.
+    /// Whether the checksum file has a checksum of the archive, but not its SHA-256.
     #[doc(hidden)]
     pub fn has_other_algorithm(&self) -> bool {
-        self.unreadable_reason() == Some(checksums::OTHER_ALGORITHM)
+        matches!(self.content, RecordContent::OtherChecksums(_))
     }
 
-    /// Whether the name of the checksum file suggests SHA-256, as `SHA256SUMS` does.
-    fn should_have_sha256(&self) -> bool {
-        let name = Path::new(&self.origin).file_name().unwrap_or_default();
-        name.to_string_lossy().to_ascii_lowercase().contains("sha256")
+    /// Returns the checksums of such a file.
+    #[doc(hidden)]
+    pub fn other_checksums(&self) -> &[Vec<u8>] {
+        if let RecordContent::OtherChecksums(checksums) = &self.content { &checksums.digests } else { &[] }
+    }
+
+    /// Whether the record has a digest of any algorithm, and not just a size.
+    pub(crate) fn has_digest(&self) -> bool {
+        self.hashes().any() || self.has_other_algorithm()
     }
 
     /// Whether the file that the record comes from mentions this archive, or is unreadable and so might mention it.
@@ -204,9 +219,21 @@ impl Record {
     /// Compares the record with the archive file. `signatures` are the results for [`Self::signatures`].
     #[doc(hidden)]
     pub fn compare(&self, digests: &Digests, bytes: u64, signatures: &[SignatureResult]) -> (Comparison, Vec<Finding>) {
+        self.compare_all(digests, &[], bytes, signatures)
+    }
+
+    /// Like [`Self::compare`], but also takes the `checksums` that [`other_algorithms`] asks for.
+    pub(crate) fn compare_all(
+        &self,
+        digests: &Digests,
+        checksums: &[Checksum],
+        bytes: u64,
+        signatures: &[SignatureResult],
+    ) -> (Comparison, Vec<Finding>) {
         let with = &self.origin;
         let RecordResult { agrees, meaning, findings } = match &self.content {
             RecordContent::Digests(recorded) => self.compare_digests(recorded, digests, bytes),
+            RecordContent::OtherChecksums(recorded) => self.compare_checksums(recorded, checksums),
             RecordContent::Signatures(_) => self.summarise_signatures(signatures),
             RecordContent::None(reason) => {
                 let mut finding =
@@ -216,11 +243,7 @@ impl Record {
                 }
                 RecordResult { agrees: None, meaning: reason, findings: vec![finding] }
             }
-            RecordContent::Unreadable(reason) => RecordResult {
-                agrees: None,
-                meaning: "it has no digest that veritar can use",
-                findings: vec![self.unreadable_finding(reason)],
-            },
+            RecordContent::Unreadable(reason) => self.unusable(reason),
         };
 
         // The time in a receipt is only used if its digest matches. An equal size is too weak, because tar pads
@@ -231,8 +254,7 @@ impl Record {
     }
 
     /// Whether this is a receipt which shows that `veritar backup command` has verified and published the file with
-    /// these
-    /// `digests`. An equal size, or a digest that was not computed, proves nothing.
+    /// these `digests`. An equal size, or a digest that was not computed, proves nothing.
     pub(crate) fn proves_publication(&self, digests: &Digests) -> bool {
         let has_equal_digest = |recorded: &RecordedDigest| {
             let has_equal_sha256 = recorded.sha256.is_some() && recorded.sha256 == digests.sha256;
@@ -243,15 +265,27 @@ impl Record {
 
     fn compare_digests(&self, recorded: &[RecordedDigest], digests: &Digests, bytes: u64) -> RecordResult {
         let Some(matching) = recorded.iter().find(|recorded| recorded.matches(digests, bytes)) else {
-            let finding = file_finding(&code::SOURCE_DIGEST, self.mismatch(recorded, digests, bytes));
-            return RecordResult { agrees: Some(false), meaning: "the file has changed", findings: vec![finding] };
+            return self.changed(&self.mismatch(recorded, digests, bytes));
         };
-        let meaning = if matching.sha256.is_none() && matching.blake3.is_none() {
-            "same size, but no digest was recorded"
-        } else {
-            "same digest, which rules out bit rot but not tampering"
-        };
-        RecordResult { agrees: Some(true), meaning, findings: Vec::new() }
+        if matching.sha256.is_none() && matching.blake3.is_none() {
+            return RecordResult {
+                agrees: Some(true),
+                meaning: "same size, but no digest was recorded",
+                findings: Vec::new(),
+            };
+        }
+        RecordResult::SAME_DIGEST
+    }
+
+    /// Reports that the archive differs from the record.
+    fn changed(&self, difference: &str) -> RecordResult {
+        let hint = "; that file is older than the archive, so write it again if the backup was replaced";
+        let message = format!("{difference}{}", if self.is_older { hint } else { "" });
+        RecordResult {
+            agrees: Some(false),
+            meaning: CHANGED,
+            findings: vec![file_finding(&code::SOURCE_DIGEST, message)],
+        }
     }
 
     /// Combines the results of all signatures in one file. One invalid signature outweighs any valid ones.
@@ -269,17 +303,14 @@ impl Record {
         RecordResult { agrees, meaning, findings }
     }
 
-    fn unreadable_finding(&self, reason: &str) -> Finding {
+    /// Reports that the archive cannot be compared with the record.
+    fn unusable(&self, reason: &str) -> RecordResult {
         let with = &self.origin;
-        let finding = file_finding(&code::SOURCE_NOT_COMPARED, format!("failed to compare with {with}: {reason}"));
+        let mut finding = file_finding(&code::SOURCE_NOT_COMPARED, format!("failed to compare with {with}: {reason}"));
         if self.is_required {
-            finding.with_severity(Severity::Error)
-        } else if self.has_other_algorithm() && !self.should_have_sha256() {
-            // A file such as `backup.tar.md5` is not faulty just because veritar does not compare it.
-            finding.with_severity(Severity::Info)
-        } else {
-            finding
+            finding = finding.with_severity(Severity::Error);
         }
+        RecordResult { agrees: None, meaning: "it has no digest that veritar can use", findings: vec![finding] }
     }
 
     /// Describes how the archive differs from the first recorded digest.
@@ -289,14 +320,20 @@ impl Record {
         let digest = |name: &str, actual: Option<[u8; 32]>, recorded: Option<[u8; 32]>| {
             Some(format!("{name} is {}, but {with} records {}", hex(&actual?), hex(&recorded?)))
         };
-        let message = digest("SHA-256", digests.sha256, recorded.sha256)
+        digest("SHA-256", digests.sha256, recorded.sha256)
             .or_else(|| digest("BLAKE3", digests.blake3, recorded.blake3))
             .unwrap_or_else(|| {
                 format!("size is {bytes} bytes, but {with} records {}", recorded.bytes.unwrap_or_default())
-            });
-        let hint = "; that file is older than the archive, so write it again if the backup was replaced";
-        message + if self.is_older { hint } else { "" }
+            })
     }
+}
+
+/// Returns the algorithms that the `records` need in addition to [`Record::hashes`].
+pub(crate) fn other_algorithms(records: &[Record]) -> ChecksumAlgorithms {
+    records.iter().fold(ChecksumAlgorithms::default(), |algorithms, record| match &record.content {
+        RecordContent::OtherChecksums(checksums) => algorithms.with(checksums.algorithm),
+        _ => algorithms,
+    })
 }
 
 /// The parts of a [`Comparison`] that depend on the kind of record, and the findings that go with them.
@@ -304,6 +341,10 @@ struct RecordResult {
     agrees: Option<bool>,
     meaning: &'static str,
     findings: Vec<Finding>,
+}
+
+impl RecordResult {
+    const SAME_DIGEST: Self = Self { agrees: Some(true), meaning: UNCHANGED, findings: Vec::new() };
 }
 
 /// Creates a finding about the archive file as a whole.

@@ -12,8 +12,9 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use veritar_core::ChecksumAlgorithm;
 use veritar_envelope::{DetachedSignatures, SignatureResult};
-use veritar_io::{BackgroundFold, CHUNK_BYTES, Chunk, Source};
+use veritar_io::{BackgroundFold, CHUNK_BYTES, ChecksumAlgorithms, ChecksumHasher, Chunk, Source};
 
 use super::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyDigests, LegacyHasher};
 
@@ -29,6 +30,7 @@ pub struct ArchiveDigests {
 struct Results {
     digests: Digests,
     legacy: LegacyDigests,
+    checksums: Vec<(ChecksumAlgorithm, Vec<u8>)>,
     signatures: Vec<Vec<SignatureResult>>,
 }
 
@@ -38,8 +40,10 @@ pub struct ArchiveHasher {
     /// Whether there is any digest to compute or signature to verify.
     is_needed: bool,
     digests: DigestHasher,
-    /// Computes MD5 and SHA-1.
+    /// Computes MD5 and SHA-1 for a listing.
     legacy: LegacyHasher,
+    /// Computes the further checksums that sidecar files record.
+    checksums: ChecksumHasher,
     signatures: Vec<DetachedSignatures>,
 }
 
@@ -48,7 +52,13 @@ impl ArchiveHasher {
     #[must_use]
     pub fn new(hashes: HashAlgorithms, signatures: Vec<DetachedSignatures>) -> Self {
         let is_needed = hashes.any() || !signatures.is_empty();
-        Self { is_needed, digests: DigestHasher::new(hashes), legacy: LegacyHasher::default(), signatures }
+        Self {
+            is_needed,
+            digests: DigestHasher::new(hashes),
+            legacy: LegacyHasher::default(),
+            checksums: ChecksumHasher::default(),
+            signatures,
+        }
     }
 
     /// Makes the hasher also compute MD5 or SHA-1.
@@ -57,9 +67,14 @@ impl ArchiveHasher {
         Self { is_needed: self.is_needed || hashes.any(), legacy: LegacyHasher::new(hashes), ..self }
     }
 
+    pub(crate) fn with_checksums(self, algorithms: ChecksumAlgorithms) -> Self {
+        Self { is_needed: self.is_needed || !algorithms.is_empty(), checksums: ChecksumHasher::new(algorithms), ..self }
+    }
+
     fn update(&mut self, bytes: &[u8]) {
         self.digests.update(bytes);
         self.legacy.update(bytes);
+        self.checksums.update(bytes);
         for signatures in &mut self.signatures {
             signatures.update(bytes);
         }
@@ -67,7 +82,12 @@ impl ArchiveHasher {
 
     fn finish(self) -> Results {
         let signatures = self.signatures.into_iter().map(DetachedSignatures::verify).collect();
-        Results { digests: self.digests.finish(), legacy: self.legacy.finish(), signatures }
+        Results {
+            digests: self.digests.finish(),
+            legacy: self.legacy.finish(),
+            checksums: self.checksums.finish(),
+            signatures,
+        }
     }
 }
 
@@ -82,6 +102,11 @@ impl ArchiveDigests {
     #[must_use]
     pub fn legacy_digests(&self) -> &[(&'static str, String)] {
         self.results.get().map_or(&[], |results| &results.legacy)
+    }
+
+    /// Returns the further checksums. The list is empty until the source is closed.
+    pub(crate) fn checksums(&self) -> &[(ChecksumAlgorithm, Vec<u8>)] {
+        self.results.get().map_or(&[], |results| &results.checksums)
     }
 
     /// Returns the results for each signature file. The list is empty until the source is closed.

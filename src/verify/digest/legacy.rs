@@ -1,7 +1,7 @@
 //! Computes MD5 and SHA-1, which forensic records and hash sets still use.
 //!
-//! Both algorithms are broken, so they appear only in listings and never affect a verdict. They are not part of
-//! [`Digests`](super::Digests), because that struct is stored for every member and must stay small.
+//! They serve listings and searches. They are not part of [`Digests`](super::Digests), because that struct is stored
+//! for every member and must stay small.
 
 use std::collections::VecDeque;
 

@@ -61,7 +61,9 @@ impl StoredList {
     pub fn compared_with(self, records: &[Record]) -> Option<Self> {
         let ListedFile { bytes, digests } = self.file;
         let stored = HashAlgorithms { sha256: digests.sha256.is_some(), blake3: digests.blake3.is_some() };
-        let can_compare = |record: &Record| stored | record.hashes() == stored && record.signatures().is_none();
+        let can_compare = |record: &Record| {
+            stored | record.hashes() == stored && !record.has_other_algorithm() && record.signatures().is_none()
+        };
         let compare = || ComparedRecords::of(records, |record| record.compare(&digests, bytes, &[]));
         records.iter().all(can_compare).then(|| Self { records: compare(), ..self })
     }

@@ -17,7 +17,7 @@ use veritar_io::{ArchivePath, ReadAt};
 
 use super::ParityError;
 use super::identity::{Identity, Match, directory_count, file_in_set};
-use super::packet::{RecoveryPackets, scan};
+use super::packet::{Hash, RecoveryPackets, scan};
 use super::set::{CoveredFile, FileDescription, Packets, RecoverySet, SetPackets};
 use crate::records::{CoveredProperty, FolderChecksums, Par2Files, par2_base};
 
@@ -100,6 +100,36 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
         Some(error) => Err(error),
         None => Ok(Vec::new()),
     }
+}
+
+/// The digests that PAR2 files record for a whole file.
+pub(crate) struct RecordedMd5 {
+    pub(crate) par2_file: ArchivePath,
+    /// There is one for each set, and none if the PAR2 files are damaged.
+    pub(crate) digests: Vec<Hash>,
+}
+
+/// Reads the MD5 of `archive` from the PAR2 files in its directory. They must name it, because the next backup can
+/// have the same size and the same start.
+pub(crate) fn recorded_md5(archive: &ArchivePath, directories: &FolderChecksums) -> Option<RecordedMd5> {
+    let identity = Identity::new(archive);
+    let mut par2_file = None;
+    let mut digests = Vec::new();
+    for group in groups(archive, &identity, 0, directories) {
+        let sets = descriptions(&group.volumes);
+        let own_md5 = |files: &Vec<FileDescription>| match (files.as_slice(), identity.find(files, 0)) {
+            ([only], _) if group.has_archive_name => Some(only.md5),
+            (_, Some((index, Match::Path | Match::FileName))) => Some(files[index].md5),
+            _ => None,
+        };
+        digests.extend(sets.iter().filter_map(own_md5));
+
+        let is_damaged = group.has_archive_name && sets.iter().all(Vec::is_empty);
+        if par2_file.is_none() && (is_damaged || !digests.is_empty()) {
+            par2_file = group.volumes.into_iter().next();
+        }
+    }
+    Some(RecordedMd5 { par2_file: par2_file?, digests })
 }
 
 /// Returns the groups that are `level` directories above the archive and may cover it.

@@ -27,6 +27,7 @@ mod solve;
 mod repair;
 
 use std::io::{self, Read, Seek, Write};
+use std::time::Duration;
 
 use thiserror::Error;
 use veritar_core::{Limits, counted, escaped_message, to_u64, to_usize};
@@ -38,6 +39,7 @@ use repair::Repairer;
 
 use crate::records::FolderChecksums;
 
+pub(crate) use find::recorded_md5;
 pub use layout::{ParityLayout, Percent};
 pub use write::write_parity;
 
@@ -177,6 +179,13 @@ impl Parity {
 
         let max_growth_bytes = Limits::default().par2_growth_bytes;
         Ok(Some(Self { archive: archive.clone(), sets, threads: 0, max_growth_bytes }))
+    }
+
+    /// Returns how long after its PAR2 files the archive was modified. Bit rot does not change the modification time,
+    /// so a later time suggests that the archive was written again.
+    pub(crate) fn archive_modified_after(&self) -> Option<Duration> {
+        let written = self.files().filter_map(ArchivePath::modified).max()?;
+        self.archive.modified()?.duration_since(written).ok()
     }
 
     /// Sets the number of threads. The default is one for each processor.

@@ -44,6 +44,7 @@ pub(super) struct FileDescription {
     /// The path from the base directory of the set.
     pub(super) name: Vec<u8>,
     pub(super) bytes: u64,
+    pub(super) md5: Hash,
     /// The MD5 of its first [`HEAD_BYTES`].
     pub(super) head_md5: Hash,
 }
@@ -53,7 +54,12 @@ impl FileDescription {
         // The name is padded with zeros. Programs for Windows may separate its parts with backslashes.
         let name = body.get(56..).and_then(|name| name.split(|byte| *byte == 0).next()).unwrap_or_default();
         let name = name.iter().map(|byte| if *byte == b'\\' { b'/' } else { *byte }).collect();
-        Self { name, bytes: le_u64(body, 48), head_md5: bytes_at(body, 32).unwrap_or_default() }
+        Self {
+            name,
+            bytes: le_u64(body, 48),
+            md5: bytes_at(body, 16).unwrap_or_default(),
+            head_md5: bytes_at(body, 32).unwrap_or_default(),
+        }
     }
 }
 
@@ -68,7 +74,7 @@ pub(super) struct CoveredFile {
 
 impl CoveredFile {
     pub(super) fn description(&self) -> FileDescription {
-        FileDescription { name: self.name.clone(), bytes: self.bytes, head_md5: self.head_md5 }
+        FileDescription { name: self.name.clone(), bytes: self.bytes, md5: self.md5, head_md5: self.head_md5 }
     }
 }
 
@@ -172,7 +178,7 @@ impl SetPackets {
         let mut total = 0_u64;
         for id in ids {
             let description = self.descriptions.get(&id).ok_or("one of the files has no intact description")?;
-            let FileDescription { name, bytes, head_md5 } = FileDescription::parse(description);
+            let FileDescription { name, bytes, md5, head_md5 } = FileDescription::parse(description);
             let count = bytes.div_ceil(block_bytes);
             total = total.saturating_add(count);
             if total > to_u64(MAX_INPUT_BLOCKS) {
@@ -188,7 +194,6 @@ impl SetPackets {
             if to_u64(blocks.len()) != count {
                 return Err(format!("no list of the {count} blocks of {} is intact", escaped_short(&name)));
             }
-            let md5 = bytes_at(description, 16).unwrap_or_default();
             files.push(CoveredFile { name, bytes, head_md5, md5, blocks });
         }
 

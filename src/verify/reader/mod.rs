@@ -27,7 +27,7 @@ use veritar_envelope::{
 use veritar_io::{Chunk, MemorySource, Scratch};
 
 use crate::archive::Archive;
-use crate::compare::Record;
+use crate::compare::{Record, other_algorithms};
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
 use crate::member_list::ListTarget;
@@ -214,7 +214,8 @@ impl ArchiveReader {
         let requested = if is_directory { HashAlgorithms::default() } else { options.archive_hashes };
         let hashes = records.iter().fold(requested, |hashes, record| hashes | record.hashes());
         let signatures = records.iter().filter_map(Record::signatures).cloned().collect();
-        let (source, digests) = hash_source(source, ArchiveHasher::new(hashes, signatures), options.threads);
+        let hasher = ArchiveHasher::new(hashes, signatures).with_checksums(other_algorithms(&records));
+        let (source, digests) = hash_source(source, hasher, options.threads);
         options.progress.open(&digests, total_bytes);
 
         let mut checked_secrets = CheckedSecrets { secrets, archive: &name, error: None, used: Vec::new() };

@@ -43,7 +43,13 @@ pub(crate) fn sidecar_paths(
         .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Directory));
     // SQLite keeps changes to a database in files with these suffixes.
     let logs: Vec<_> = ["-wal", "-journal"].into_iter().filter_map(|suffix| archive.with_suffix(suffix)).collect();
-    files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs)
+    files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs).chain(par2_without_receipt(archive))
+}
+
+/// Returns `NAME.par2` if it exists on a disk and can decide the verdict, which it cannot if there is a receipt.
+fn par2_without_receipt(archive: &ArchivePath) -> Option<ArchivePath> {
+    let existing = |suffix| archive.with_suffix(suffix).filter(|path| path.file().is_some() && path.exists());
+    existing(".par2").filter(|_| existing(RECEIPT_SUFFIX).is_none())
 }
 
 /// Reads the digests of `archive` from the checksum lists that cover its entire directory.
@@ -184,6 +190,9 @@ fn read_files(
     let read = |(path, kind): &(ArchivePath, RecordKind)| {
         let record = match kind {
             RecordKind::Checksums(ChecksumScope::Directory) => read_list(path, &paths, lists?),
+            RecordKind::Checksums(ChecksumScope::OtherArchive) => {
+                read_record(path, *kind, &paths, certificates).filter(|(_, record)| record.has_digest())
+            }
             kind => read_record(path, *kind, &paths, certificates),
         };
         let (modified, record) = record?;
@@ -197,11 +206,20 @@ fn read_files(
         map_in_parallel(&found, found.len(), read).into_iter().flatten().collect()
     };
 
-    // A file with an unsupported algorithm is only worth reporting if no other file provides a digest.
-    if records.iter().any(|record| !record.digests().is_empty()) {
-        records.retain(|record| !record.has_other_algorithm());
-    }
+    remove_needless_algorithms(&mut records);
     records
+}
+
+/// Removes the checksums of slower algorithms if there is a SHA-256. However, a list for the whole directory does not
+/// replace the archive's own checksum file, because the list may be outdated, or newer than the damage.
+fn remove_needless_algorithms(records: &mut Vec<Record>) {
+    let with_digest = || records.iter().filter(|record| record.hashes().any());
+    let has_digest = with_digest().next().is_some();
+    let has_own_digest = with_digest().any(|record| !record.may_be_outdated());
+    records.retain(|record| {
+        let is_replaced = if record.may_be_outdated() { has_digest } else { has_own_digest };
+        !(record.has_other_algorithm() && is_replaced)
+    });
 }
 
 /// Keeps only the first of several paths that lead to the same file.

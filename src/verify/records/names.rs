@@ -30,9 +30,8 @@ pub(super) const SUFFIXES: [(&str, RecordKind); 4] = [
 /// The usual name of the list that has the checksums of all files in a directory.
 pub(super) const DIRECTORY_CHECKSUMS: &str = "SHA256SUMS";
 
-/// The algorithms that occur in the names of checksum files. Only SHA-256 is compared, but the others are recognised
-/// so that veritar can report that it did not use them.
-const ALGORITHMS: [&str; 7] = ["sha256", "sha512", "sha384", "sha1", "sha", "md5", "hash"];
+/// The algorithms that occur in the names of checksum files.
+const ALGORITHMS: [&str; 8] = ["sha256", "sha512", "sha384", "sha224", "sha1", "sha", "md5", "hash"];
 
 /// The names of checksum lists that do not mention an algorithm.
 const LISTS: [&str; 8] = ["checksum", "checksums", "hashes", "filehash", "filehashes", "sums", "shasums", "shasums256"];
@@ -144,8 +143,9 @@ impl UnusualNames {
         let stems = archive.match_indices('.').filter_map(|(dot, _)| archive.get(..dot));
         let mut files = Vec::new();
         for key in stems.chain([archive]) {
-            if let Some(matching) = self.by_archive.get(key) {
-                files.extend_from_slice(matching);
+            for (name, scope) in self.by_archive.get(key).into_iter().flatten() {
+                let is_of_other_archive = *scope == ChecksumScope::Archive && key != archive;
+                files.push((name.clone(), if is_of_other_archive { ChecksumScope::OtherArchive } else { *scope }));
             }
         }
         files.extend(self.directory_lists.iter().map(|name| (name.clone(), ChecksumScope::Directory)));

@@ -6,12 +6,12 @@ use veritar_archive::SkipAllSink;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, SecretProvider, to_u64};
 use veritar_envelope::{Format, Integrity};
-use veritar_io::CHUNK_BYTES;
+use veritar_io::{CHUNK_BYTES, ChecksumHasher};
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use super::survey::TRAILING_DATA;
 use crate::archive::Archive;
-use crate::compare::Record;
+use crate::compare::{Record, other_algorithms};
 use crate::digest::DigestHasher;
 use crate::error::Error;
 use crate::options::{ReadOptions, VerifyOptions};
@@ -102,25 +102,31 @@ pub(super) enum DigestMatch {
 impl DigestMatch {
     /// Hashes `content`. The result is `Same` if it matches at least one of the `records`.
     pub(super) fn of(mut content: impl Read, records: &[Record]) -> Self {
-        let with_digest = || records.iter().filter(|record| record.hashes().any());
+        let with_digest = || records.iter().filter(|record| record.has_digest());
         let Some(algorithms) = with_digest().map(Record::hashes).reduce(|all, more| all | more) else {
             return Self::NotRecorded;
         };
 
         let mut hasher = DigestHasher::new(algorithms);
+        let mut other_hasher = ChecksumHasher::new(other_algorithms(records));
         let mut buffer = vec![0; CHUNK_BYTES];
         let mut bytes = 0;
         // A read error ends the loop early, so the digest then does not match.
         while let Ok(count @ 1..) = content.read(&mut buffer) {
             hasher.update(&buffer[..count]);
+            other_hasher.update(&buffer[..count]);
             bytes += to_u64(count);
         }
-        let digests = hasher.finish();
+        let (digests, checksums) = (hasher.finish(), other_hasher.finish());
         let agrees = |record: &Record| {
-            let (comparison, _) = record.compare(&digests, bytes, &[]);
-            comparison.agrees == Some(true)
+            let (comparison, _) = record.compare_all(&digests, &checksums, bytes, &[]);
+            comparison.agrees
         };
-        if with_digest().any(agrees) { Self::Same } else { Self::Different }
+        match with_digest().filter_map(agrees).reduce(|any, next| any || next) {
+            Some(true) => Self::Same,
+            Some(false) => Self::Different,
+            None => Self::NotRecorded,
+        }
     }
 }
 

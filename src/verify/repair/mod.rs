@@ -29,7 +29,7 @@ mod versions;
 use std::io::{self, BufWriter, Cursor, Read, Seek, Write};
 
 use bytes::Bytes;
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, SecretProvider, escaped};
 use veritar_envelope::Undone;
 use veritar_io::{ArchivePath, CHUNK_BYTES, MemorySource, Scratch, Source};
@@ -224,6 +224,7 @@ pub fn repair<F: NewFile>(
         damage: Vec::new(),
         notes: Vec::new(),
         has_changed: false,
+        is_unchanged: false,
     };
     let result = if job.is_one_file() { job.repair_file()? } else { job.repair_volumes()? };
     Ok(Repair { damage: job.damage, notes: job.notes, result, old_file: job.file })
@@ -255,6 +256,8 @@ struct RepairJob<'a, F> {
     notes: Vec<String>,
     /// Whether PAR2 files or a recorded digest show that the file has changed.
     has_changed: bool,
+    /// Whether PAR2 files or a recorded digest show that it has not.
+    is_unchanged: bool,
 }
 
 /// The result of one method of repair. `None` if the method does not apply.
@@ -272,6 +275,9 @@ impl<F: NewFile> RepairJob<'_, F> {
         check.damage.extend(self.errors_in_parts()?);
         self.damage.clone_from(&check.damage);
         self.has_changed = check.has_other_digest();
+        self.is_unchanged = check.outcome.records.has_matching_digest;
+        let doubts = check.outcome.all_findings().filter(|finding| finding.code == &code::SOURCE_DIFFERS);
+        self.notes.extend(doubts.map(|finding| finding.message.clone()));
 
         // The PAR2 files of the first part do not describe the joined archive.
         if self.split.is_none()

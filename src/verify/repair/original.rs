@@ -180,7 +180,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         }
 
         let has_digest = |bit: usize| self.digest_match(with_flipped_bit(&self.file, bit)) == DigestMatch::Same;
-        let is_recorded = self.request.records.iter().any(|record| record.hashes().any());
+        let is_recorded = self.request.records.iter().any(|record| record.has_digest());
         let (bit, evidence) = match flipped_bit::find(&self.file, is_recorded.then_some(&has_digest))? {
             FlippedBit::Found(bit, evidence) => (bit, evidence),
             FlippedBit::NotFound => return Ok(None),

@@ -4,11 +4,9 @@
 //! Damage cannot create a valid member, so one that the reconstructed file lacks is a strong sign of such stale files.
 //! A later modification time is only a weak sign, which makes the repair probable unless a recorded digest proves it.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use veritar_core::SecretProvider;
-use veritar_io::{ArchivePath, whole_content};
+use veritar_io::whole_content;
 
 use super::check::{ArchiveCheck, DigestMatch};
 use super::versions::{Version, VersionCheck};
@@ -21,7 +19,6 @@ use crate::parity::{Parity, ParityAssessment, ParityError};
 /// would refuse.
 pub(crate) struct ParityRepair<'a> {
     pub(crate) parity: &'a Parity,
-    pub(crate) archive: &'a ArchivePath,
     /// The content of the archive.
     pub(crate) damaged: &'a Bytes,
     pub(crate) records: &'a [Record],
@@ -61,7 +58,7 @@ impl ParityRepair<'_> {
             damaged: self.damaged,
             restored: &restored,
             has_intact_block: assessment.damaged_blocks < assessment.blocks,
-            modified_after: self.modified_after().unwrap_or_default(),
+            modified_after: self.parity.archive_modified_after().unwrap_or_default(),
             options: self.options,
         };
         // The digest either matches or was not recorded. A match improves the result by one step: `Stale` becomes
@@ -74,13 +71,6 @@ impl ParityRepair<'_> {
             }
             (Version::Other(reason), _) => ParityResult::Stale(reason),
         })
-    }
-
-    /// Returns how long after its PAR2 files the archive was modified. Bit rot does not change the modification time,
-    /// so a later time suggests that the archive was written again.
-    fn modified_after(&self) -> Option<Duration> {
-        let written = self.parity.files().filter_map(ArchivePath::modified).max()?;
-        self.archive.modified()?.duration_since(written).ok()
     }
 }
 
@@ -121,9 +111,12 @@ impl<F: NewFile> RepairJob<'_, F> {
         }
 
         let mut file = (self.create)().map_err(ParityError::Write)?;
-        let repair = ParityRepair { parity: &parity, archive, damaged: &self.file, records, options };
+        let repair = ParityRepair { parity: &parity, damaged: &self.file, records, options };
         let (assessment, certainty) = match repair.run(&mut file, self.secrets)? {
-            ParityResult::Unchanged => return Ok(None),
+            ParityResult::Unchanged => {
+                self.is_unchanged = true;
+                return Ok(None);
+            }
             ParityResult::Stale(reason) => {
                 self.add_stale_note(&reason);
                 return Ok(None);

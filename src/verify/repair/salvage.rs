@@ -71,7 +71,7 @@ impl<F: NewFile> RepairJob<'_, F> {
                 self.notes.push(warning.message.clone());
             }
             return Ok(Repaired::Intact {
-                is_checked: check.is_verified() || assessment.certainty == Certainty::Proved,
+                is_checked: check.is_verified() || self.is_unchanged || assessment.certainty == Certainty::Proved,
             });
         }
         let is_worth_keeping = assessment.has_members() || self.is_plausible_content(&archive);

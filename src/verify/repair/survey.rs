@@ -11,8 +11,7 @@ use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
 use veritar_core::code::{self, Code};
 use veritar_core::{Condition, Entry, EntryKind, Finding, KnownSecrets, Timestamp, normalized, to_usize};
 use veritar_envelope::{Proof, SalvagedArchive, is_foreign_text};
-use veritar_io::{Chunk, MemorySource};
-use veritar_probe::{ChecksumAlgorithms, ChecksumHasher};
+use veritar_io::{ChecksumAlgorithms, ChecksumHasher, Chunk, MemorySource};
 
 use super::expected::{Expected, ExpectedMembers};
 use super::segment_kind::{

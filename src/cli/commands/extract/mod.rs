@@ -148,7 +148,7 @@ pub(crate) struct ExtractArgs {
     /// Require this digest of the archive file: sha256:HEX or blake3:HEX
     #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     digest: Option<String>,
-    /// Require that this file of SHA-256 checksums lists the archive (repeatable)
+    /// Require that this checksum file lists the archive (repeatable)
     ///
     /// Even without this option, veritar reads the checksum files and the receipt that it finds next to the archive.
     #[arg(long, value_name = "FILE", help_heading = "Trust", hide_short_help = true)]

@@ -1,21 +1,23 @@
 //! Defines sets of checksum algorithms, and a hasher that computes all digests of such a set in one pass.
 
+use crc_fast::CrcAlgorithm;
 use md5::Md5;
 use sha1::Sha1;
-use sha2::digest::DynDigest;
-use sha2::{Sha224, Sha384, Sha512};
+use sha2::{Digest as _, Sha224, Sha384, Sha512};
 use veritar_core::ChecksumAlgorithm;
-use veritar_io::Sha256;
 
-use crate::crc32c;
+use crate::sha256::Sha256;
 
 /// A set of checksum algorithms, stored as one bit for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ChecksumAlgorithms(u8);
 
 impl ChecksumAlgorithms {
-    /// Parses the names of algorithms. The error is a lower-case phrase.
-    pub(crate) fn parse(names: &[String]) -> Result<Self, String> {
+    /// Parses the names of algorithms.
+    ///
+    /// # Errors
+    /// Returns a lower-case phrase if a name is unknown.
+    pub fn parse(names: &[String]) -> Result<Self, String> {
         let mut algorithms = Self::default();
         for name in names {
             let Some(algorithm) = ChecksumAlgorithm::from_name(name) else {
@@ -67,33 +69,45 @@ fn bit(algorithm: ChecksumAlgorithm) -> u8 {
 }
 
 /// Computes several digests of the same content.
+#[derive(Clone, Default)]
 pub struct ChecksumHasher(Vec<(ChecksumAlgorithm, State)>);
 
+#[derive(Clone)]
 enum State {
-    Crc32c(u32),
+    Crc32c(Box<crc_fast::Digest>),
+    Md5(Box<Md5>),
+    Sha1(Box<Sha1>),
+    Sha224(Box<Sha224>),
     Sha256(Box<Sha256>),
-    Digest(Box<dyn DynDigest + Send + Sync>),
+    Sha384(Box<Sha384>),
+    Sha512(Box<Sha512>),
 }
 
 impl State {
     fn new(algorithm: ChecksumAlgorithm) -> Self {
         match algorithm {
-            ChecksumAlgorithm::Crc32c => Self::Crc32c(0),
-            ChecksumAlgorithm::Md5 => Self::Digest(Box::<Md5>::default()),
-            ChecksumAlgorithm::Sha1 => Self::Digest(Box::<Sha1>::default()),
-            ChecksumAlgorithm::Sha224 => Self::Digest(Box::<Sha224>::default()),
+            ChecksumAlgorithm::Crc32c => Self::Crc32c(Box::new(crc_fast::Digest::new(CrcAlgorithm::Crc32Iscsi))),
+            ChecksumAlgorithm::Md5 => Self::Md5(Box::default()),
+            ChecksumAlgorithm::Sha1 => Self::Sha1(Box::default()),
+            ChecksumAlgorithm::Sha224 => Self::Sha224(Box::default()),
             ChecksumAlgorithm::Sha256 => Self::Sha256(Box::default()),
-            ChecksumAlgorithm::Sha384 => Self::Digest(Box::<Sha384>::default()),
-            ChecksumAlgorithm::Sha512 => Self::Digest(Box::<Sha512>::default()),
+            ChecksumAlgorithm::Sha384 => Self::Sha384(Box::default()),
+            ChecksumAlgorithm::Sha512 => Self::Sha512(Box::default()),
         }
     }
 
     fn finish(self) -> Vec<u8> {
         match self {
             // PostgreSQL writes a CRC in the byte order of its machine, which is nearly always little-endian.
-            Self::Crc32c(checksum) => checksum.to_le_bytes().to_vec(),
+            Self::Crc32c(hasher) => {
+                hasher.finalize().to_le_bytes()[..ChecksumAlgorithm::Crc32c.digest_bytes()].to_vec()
+            }
             Self::Sha256(hasher) => hasher.finish().to_vec(),
-            Self::Digest(hasher) => hasher.finalize().into_vec(),
+            Self::Md5(hasher) => hasher.finalize().to_vec(),
+            Self::Sha1(hasher) => hasher.finalize().to_vec(),
+            Self::Sha224(hasher) => hasher.finalize().to_vec(),
+            Self::Sha384(hasher) => hasher.finalize().to_vec(),
+            Self::Sha512(hasher) => hasher.finalize().to_vec(),
         }
     }
 }
@@ -108,15 +122,19 @@ impl ChecksumHasher {
     pub fn update(&mut self, bytes: &[u8]) {
         for (_, state) in &mut self.0 {
             match state {
-                State::Crc32c(checksum) => *checksum = crc32c::append(*checksum, bytes),
+                State::Crc32c(hasher) => hasher.update(bytes),
                 State::Sha256(hasher) => hasher.update(bytes),
-                State::Digest(hasher) => hasher.update(bytes),
+                State::Md5(hasher) => hasher.update(bytes),
+                State::Sha1(hasher) => hasher.update(bytes),
+                State::Sha224(hasher) => hasher.update(bytes),
+                State::Sha384(hasher) => hasher.update(bytes),
+                State::Sha512(hasher) => hasher.update(bytes),
             }
         }
     }
 
     /// Returns the digests, from the weakest algorithm to the strongest.
-    pub(super) fn finish(self) -> Vec<(ChecksumAlgorithm, Vec<u8>)> {
+    pub fn finish(self) -> Vec<(ChecksumAlgorithm, Vec<u8>)> {
         self.0.into_iter().map(|(algorithm, state)| (algorithm, state.finish())).collect()
     }
 

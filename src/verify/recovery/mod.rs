@@ -1,9 +1,11 @@
-//! Reports whether the PAR2 files of a damaged archive can repair it.
+//! Reports whether an archive differs from its PAR2 files, and whether they can repair it.
 //!
 //! PAR2 files hold recovery data from which damaged blocks of a file can be computed. They are *stale* if they were
 //! written for an earlier backup with the same name. A *record* is a stored digest of the archive file.
 
-use std::io::Cursor;
+mod change;
+
+use std::io::{self, Cursor};
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, OnError, Severity};
@@ -18,12 +20,18 @@ use crate::parity::{Parity, ParityAssessment, ParityError};
 use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
 
+pub(crate) use change::find_change;
+
 /// Up to this size, the repair is tried in memory to find out whether the PAR2 files are stale. For a larger archive,
 /// the message just warns that they may be.
 const MAX_TRIAL_BYTES: u64 = 32 << 20;
 
-/// Adds a finding that says whether a repair is possible, if `archive` may be damaged and has PAR2 files. The PAR2
-/// files of an intact archive are not read.
+/// Whether the archive is a file that can be read a second time, unlike a pipe.
+fn is_rereadable(archive: &ArchivePath) -> bool {
+    !archive.is_directory() && archive.can_be_read_again()
+}
+
+/// Adds a finding that says whether a repair is possible, if `archive` may be damaged and has PAR2 files.
 pub(crate) fn add_finding(
     outcome: &mut Outcome,
     archive: &ArchivePath,
@@ -32,11 +40,7 @@ pub(crate) fn add_finding(
     options: &VerifyOptions,
 ) {
     let may_be_damaged = outcome.findings.iter().any(is_damage) && !matches_all_records(outcome);
-    if !may_be_damaged {
-        return;
-    }
-    // The comparison with PAR2 files reads the archive a second time, which is impossible for a pipe.
-    if archive.is_directory() || !archive.can_be_read_again() {
+    if !may_be_damaged || !is_rereadable(archive) {
         return;
     }
 
@@ -84,10 +88,14 @@ struct Advice<'a> {
 }
 
 impl Advice<'_> {
+    fn parity(&self) -> Result<Option<Parity>, ParityError> {
+        let parity = Parity::search(self.archive, self.directories)?;
+        Ok(parity.map(|parity| parity.with_threads(self.options.read.threads).with_limits(&self.options.read.limits)))
+    }
+
     /// Returns the code and the message of the finding, or `None` if there are no PAR2 files.
     fn check_parity_files(&self) -> Result<Option<(&'static Code, String)>, ParityError> {
-        let Some(parity) = Parity::search(self.archive, self.directories)? else { return Ok(None) };
-        let parity = parity.with_threads(self.options.read.threads).with_limits(&self.options.read.limits);
+        let Some(parity) = self.parity()? else { return Ok(None) };
         let content = self.archive.read_at().map_err(|error| self.read_error(error))?;
         let assessment = parity.assess_file(&*content)?;
 
@@ -123,21 +131,31 @@ impl Advice<'_> {
         if recorded_sizes().next().is_some() && recorded_sizes().all(is_other_size) {
             return Ok(Some("they describe a file whose size differs from the recorded size".to_owned()));
         }
+        Ok(match self.try_repair(parity, content, assessment)? {
+            Some(ParityResult::Stale(reason)) => Some(reason),
+            _ => None,
+        })
+    }
+
+    /// Repairs the archive in memory, if that is cheap enough.
+    fn try_repair(
+        &self,
+        parity: &Parity,
+        content: &dyn ReadAt,
+        assessment: &ParityAssessment,
+    ) -> Result<Option<ParityResult>, ParityError> {
         if !is_trial_affordable(content, assessment) {
             return Ok(None);
         }
 
         let mut damaged = vec![0; to_usize(content.size())];
         content.read_padded(0, u64::MAX, &mut damaged).map_err(|error| self.read_error(error))?;
-        let (archive, records, options) = (self.archive, self.records, &self.options.read);
-        let repair = ParityRepair { parity, archive, damaged: &Bytes::from(damaged), records, options };
-        Ok(match repair.run(&mut Cursor::new(Vec::new()), &mut KnownSecrets::default())? {
-            ParityResult::Stale(reason) => Some(reason),
-            ParityResult::Unchanged | ParityResult::Original(_) | ParityResult::Doubtful(..) => None,
-        })
+        let (records, options) = (self.records, &self.options.read);
+        let repair = ParityRepair { parity, damaged: &Bytes::from(damaged), records, options };
+        repair.run(&mut Cursor::new(Vec::new()), &mut KnownSecrets::default()).map(Some)
     }
 
-    fn read_error(&self, error: std::io::Error) -> ParityError {
+    fn read_error(&self, error: io::Error) -> ParityError {
         ParityError::Read { file: self.archive.name(), error }
     }
 }

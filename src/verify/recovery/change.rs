@@ -1,0 +1,103 @@
+//! Compares an archive with the MD5 in its PAR2 files, if nothing else would reveal a changed byte.
+
+use std::io::{self, Read as _};
+
+use md5::{Digest as _, Md5};
+use veritar_core::{Container, Finding, Location, code};
+use veritar_envelope::Integrity;
+use veritar_io::{ArchivePath, CHUNK_BYTES};
+
+use super::{Advice, is_damage, is_rereadable};
+use crate::compare::{CHANGED, Comparison, POSSIBLY_CHANGED, UNCHANGED};
+use crate::options::VerifyOptions;
+use crate::parity::{Parity, recorded_md5};
+use crate::records::{FolderChecksums, absolute_paths};
+use crate::repair::ParityResult;
+use crate::result::Verification;
+
+/// Compares the `files`, which are the archive or its parts. Each one that has PAR2 files is read again.
+pub(crate) fn find_change(
+    verification: &mut Verification,
+    files: &[ArchivePath],
+    directories: &FolderChecksums,
+    options: &VerifyOptions,
+) {
+    let has_checksum = verification.packaging().container == Some(Container::Zip)
+        || verification.layers.iter().any(|layer| layer.integrity == Some(Integrity::Verified))
+        || verification.compared.iter().any(|comparison| comparison.agrees.is_some());
+    if has_checksum || verification.findings.iter().any(is_damage) {
+        return;
+    }
+
+    // A directory in an object store is not listed just for this purpose, because that can take many requests.
+    let is_unlisted = |file: &ArchivePath| matches!(file, ArchivePath::Object(object) if !object.is_listed());
+    for file in files.iter().filter(|file| !is_unlisted(file) && is_rereadable(file)) {
+        let result = compare(file, directories, options).or_else(|| compare(&link_target(file)?, directories, options));
+        let Some((comparison, finding)) = result else { continue };
+        verification.outcome.compared.push(comparison);
+        if let Some(finding) = finding {
+            verification.outcome.add_finding(finding, options);
+        }
+    }
+}
+
+fn link_target(file: &ArchivePath) -> Option<ArchivePath> {
+    let link = file.file().filter(|path| path.is_symlink())?;
+    absolute_paths(link).pop().map(ArchivePath::File)
+}
+
+/// Returns `None` if no PAR2 file names `file`.
+fn compare(
+    file: &ArchivePath,
+    directories: &FolderChecksums,
+    options: &VerifyOptions,
+) -> Option<(Comparison, Option<Finding>)> {
+    let recorded = recorded_md5(file, directories)?;
+    let with = recorded.par2_file.name();
+    let actual =
+        if recorded.digests.is_empty() { Err(io::Error::other("it is damaged or unreadable")) } else { md5_of(file) };
+
+    let difference = format!("{file} differs from its recorded digest in {with}");
+    let finding = |code, message| Some(Finding::new(code, Location::whole(), message));
+    let (agrees, meaning, finding) = match actual {
+        Ok(md5) if recorded.digests.contains(&md5) => (Some(true), UNCHANGED, None),
+        Ok(_) if may_be_stale(file, directories, options) => {
+            let message = format!("{difference}, which may be from an earlier backup");
+            (None, POSSIBLY_CHANGED, finding(&code::SOURCE_DIFFERS, message))
+        }
+        Ok(_) => (Some(false), CHANGED, finding(&code::SOURCE_DIGEST, difference)),
+        Err(error) => {
+            let message = format!("failed to compare with {with}: {error}");
+            (None, "a file could not be read", finding(&code::SOURCE_NOT_COMPARED, message))
+        }
+    };
+    Some((Comparison { with, agrees, meaning, backup_time: None }, finding))
+}
+
+/// Whether the PAR2 files may describe an earlier backup. A trial repair is better evidence than the modification
+/// times, which a copy can change.
+fn may_be_stale(archive: &ArchivePath, directories: &FolderChecksums, options: &VerifyOptions) -> bool {
+    let advice = Advice { archive, records: &[], directories, options, passes_own_checks: false };
+    let Ok(Some(parity)) = advice.parity() else { return false };
+    match trial_result(&advice, &parity) {
+        Some(ParityResult::Original(_)) => false,
+        Some(ParityResult::Stale(_)) => true,
+        _ => parity.archive_modified_after().is_some_and(|delay| !delay.is_zero()),
+    }
+}
+
+fn trial_result(advice: &Advice<'_>, parity: &Parity) -> Option<ParityResult> {
+    let content = advice.archive.read_at().ok()?;
+    let assessment = parity.assess_file(&*content).ok()?;
+    advice.try_repair(parity, &*content, &assessment).ok()?
+}
+
+fn md5_of(file: &ArchivePath) -> io::Result<[u8; 16]> {
+    let mut content = file.reader()?;
+    let mut hasher = Md5::new();
+    let mut buffer = vec![0; CHUNK_BYTES];
+    while let count @ 1.. = content.read(&mut buffer)? {
+        hasher.update(&buffer[..count]);
+    }
+    Ok(hasher.finalize().into())
+}
