@@ -37,7 +37,7 @@ pub(crate) fn seeds() -> Seeds {
     ];
     let utf16 = texts[2].encode_utf16().flat_map(u16::to_le_bytes).collect();
     let texts: Seeds = texts.map(Vec::from).into_iter().chain([utf16]).collect();
-    [seeds::with_endings(&texts, &[[0], [1]]), seeds::with_endings(&seeds::corpus(&[".zip"]), &[[1], [2]])].concat()
+    [seeds::with_endings(&texts, &[[0], [1]]), seeds::with_endings(&crate::zip::seeds(), &[[1], [2]])].concat()
 }
 
 fn found_paths(source: Box<dyn Source>) -> Vec<Vec<u8>> {
