@@ -101,7 +101,7 @@ fn par2_files_reveal_a_changed_byte_in_a_plain_tar() {
             &["source/digest-mismatch"],
         );
         shell.fails("veritar extract b/a.tar --to out >&2", 1, &["source/digest-mismatch"]);
-        shell.ok("test ! -e out; veritar repair b/a.tar --to repaired; cmp repaired original");
+        shell.ok("test ! -e out; veritar repair latest.tar --to repaired; cmp repaired original");
 
         // A later backup has the same size and the same start.
         shell.ok("touch -d yesterday b/*.par2; cp original b/next.tar; sed -i s/8999/xxxx/ b/next.tar");
@@ -130,6 +130,6 @@ fn late_and_damaged_par2_files_are_noticed() {
     }
     let audit = "veritar audit b --results r >&2";
     let shell = Shell::new(&format!("{TAR}; par2 create -s1000 -c4 b/a.tar; mv b/*.par2 .; {ROT}; {audit}"));
-    shell.fails(&format!("mv *.par2 b; {audit}"), 1, &["a.tar.par2"]);
+    shell.fails(&format!("mv *.par2 b; {audit}"), 1, &["a.tar.par2", "veritar repair"]);
     shell.fails(&format!("truncate -s 50 b/*.par2; {VERIFY}"), 1, &["warning[source/not-compared]"]);
 }

@@ -113,7 +113,11 @@ impl Condition {
         };
 
         if record.verdict == Overall::Fail {
-            return Self::Failed(problem(errors().find(is_failure).or(errors().next()).or(warning)));
+            let mut problem = problem(errors().find(is_failure).or(errors().next()).or(warning));
+            if let Some(advice) = record.findings.iter().find(|finding| finding.code == code::SOURCE_REPAIRABLE.id) {
+                problem.reason = format!("{}; {}", problem.reason, advice.message);
+            }
+            return Self::Failed(problem);
         }
         if record.lacks_only_rules() {
             return if fail_on_warning && warning.is_some() { Self::Failed(problem(warning)) } else { Self::Intact };

@@ -37,7 +37,7 @@ use find::{FoundSet, OpenedFile};
 use locate::BlockLocation;
 use repair::Repairer;
 
-use crate::records::FolderChecksums;
+use crate::records::{FolderChecksums, link_target};
 
 pub(crate) use find::recorded_md5;
 pub use layout::{ParityLayout, Percent};
@@ -174,7 +174,7 @@ impl Parity {
             !found.reason.is_weak() || shares_a_block()
         });
         if sets.is_empty() {
-            return Ok(None);
+            return link_target(archive).map_or(Ok(None), |target| Self::search(&target, directories));
         }
 
         let max_growth_bytes = Limits::default().par2_growth_bytes;

@@ -244,6 +244,13 @@ pub fn absolute_paths(file: &Path) -> Vec<PathBuf> {
     [std::path::absolute(file).ok(), resolved_path(file), file.canonicalize().ok()].into_iter().flatten().collect()
 }
 
+/// Returns the file that `file` leads to, if it is a symbolic link.
+#[cfg(feature = "parity")]
+pub(crate) fn link_target(file: &ArchivePath) -> Option<ArchivePath> {
+    let link = file.file().filter(|path| path.is_symlink())?;
+    link.canonicalize().ok().map(ArchivePath::File)
+}
+
 /// Returns the paths under which a checksum list may name the archive.
 pub(crate) fn paths_in_checksum_lists(archive: &ArchivePath) -> Vec<PathBuf> {
     match archive {

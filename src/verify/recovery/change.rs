@@ -11,7 +11,7 @@ use super::{Advice, is_damage, is_rereadable};
 use crate::compare::{CHANGED, Comparison, POSSIBLY_CHANGED, UNCHANGED};
 use crate::options::VerifyOptions;
 use crate::parity::{Parity, recorded_md5};
-use crate::records::{FolderChecksums, absolute_paths};
+use crate::records::{FolderChecksums, link_target};
 use crate::repair::ParityResult;
 use crate::result::Verification;
 
@@ -39,11 +39,6 @@ pub(crate) fn find_change(
             verification.outcome.add_finding(finding, options);
         }
     }
-}
-
-fn link_target(file: &ArchivePath) -> Option<ArchivePath> {
-    let link = file.file().filter(|path| path.is_symlink())?;
-    absolute_paths(link).pop().map(ArchivePath::File)
 }
 
 /// Returns `None` if no PAR2 file names `file`.
