@@ -210,7 +210,9 @@ fn an_audit_begins_with_a_table_of_its_series() {
         archive() { echo "b/$1-$(date -u -d "$2 days ago" +%F).tar.gz"; }
         for name in api blog chat crm docs erp forum git hr intranet jobs ldap mail news office pay shop vpn wiki zoo; do
             mkdir $name
-            for ago in 4 3 2; do
+            # Only the damaged series is old. From noon on, the others would be reported for missing yesterday.
+            days="2 1 0"; [ $name != wiki ] || days="4 3 2"
+            for ago in $days; do
                 seq $((9000 - ago)) > $name/$name.csv; tar -czf "$(archive $name $ago)" $name
             done
         done
