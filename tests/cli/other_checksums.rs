@@ -29,7 +29,19 @@ fn every_checksum_of_coreutils_reveals_a_changed_byte() {
         shell.fails(&format!("{ROT}; {VERIFY}"), 1, &["error[source/digest-mismatch]"]);
         shell.fails("veritar extract b/a.tar --to out >&2", 1, &["source/digest-mismatch"]);
         shell.ok("test ! -e out");
+        shell.fails("cp b/a.tar copy.tar; veritar diff b/a.tar copy.tar >&2", 1, &["source/digest-mismatch"]);
     }
+}
+
+#[test]
+fn a_checksum_file_that_was_rotated_with_its_archive_still_applies() {
+    let shell = Shell::new(&format!(
+        "{TAR}; sha256sum b/a.tar > b/a.tar.sha256.1; mv b/a.tar b/a.tar.1
+         echo 1 >> site/data; tar -cf b/a.tar site; sha256sum b/a.tar > b/a.tar.sha256"
+    ));
+    let verify = "veritar verify --allow-unknown --fail-on warning b/* >&2";
+    shell.ok(verify);
+    shell.fails(&format!("sed -i s/8999/xxxx/ b/a.tar.1; {verify}"), 1, &["source/digest-mismatch", "a.tar.sha256.1"]);
 }
 
 #[test]
@@ -129,7 +141,11 @@ fn late_and_damaged_par2_files_are_noticed() {
         return;
     }
     let audit = "veritar audit b --results r >&2";
-    let shell = Shell::new(&format!("{TAR}; par2 create -s1000 -c4 b/a.tar; mv b/*.par2 .; {ROT}; {audit}"));
-    shell.fails(&format!("mv *.par2 b; {audit}"), 1, &["a.tar.par2", "veritar repair"]);
+    for set in ["monday.par2", "a.tar.par2"] {
+        let shell =
+            Shell::new(&format!("{TAR}; par2 create -s1000 -c4 b/{set} b/a.tar; mv b/*.par2 .; {ROT}; {audit}"));
+        shell.fails(&format!("mv *.par2 b; {audit}"), 1, &[set, "veritar repair"]);
+    }
+    let shell = Shell::new(&format!("{TAR}; par2 create -s1000 -c4 b/a.tar"));
     shell.fails(&format!("truncate -s 50 b/*.par2; {VERIFY}"), 1, &["warning[source/not-compared]"]);
 }

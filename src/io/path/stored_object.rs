@@ -43,6 +43,17 @@ impl StoredObject {
         Ok(Self { url: self.url.clone(), info, listing: Some(listing) })
     }
 
+    /// Returns a copy that knows the files next to this object. It knows nothing of subdirectories, so it only serves
+    /// to find sidecar files.
+    ///
+    /// # Errors
+    /// The store refused the listing, or did not answer.
+    pub fn with_siblings(&self) -> io::Result<Self> {
+        let files = self.url.files_in_folder()?.into_iter();
+        let listing: Listing = files.filter_map(|(name, info)| Some((self.url.with_file_name(&name)?, info))).collect();
+        Ok(Self { url: self.url.clone(), info: listing.get(&self.url).cloned(), listing: Some(Arc::new(listing)) })
+    }
+
     /// Opens the object, and also returns a copy of `self` with the current metadata.
     ///
     /// If the object was replaced after it was listed, its sidecar files may have changed as well, so the copy has no

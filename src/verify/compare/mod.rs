@@ -38,7 +38,7 @@ pub(crate) const POSSIBLY_CHANGED: &str = "the digest differs, but may describe 
 #[derive(Clone)]
 pub struct Record {
     /// The name of the file or option that the record comes from.
-    origin: String,
+    pub(crate) origin: String,
     content: RecordContent,
     /// Whether an option such as `--checksums` asked for this comparison. If such a comparison is impossible, the
     /// finding is an error.

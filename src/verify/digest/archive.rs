@@ -16,7 +16,8 @@ use veritar_core::ChecksumAlgorithm;
 use veritar_envelope::{DetachedSignatures, SignatureResult};
 use veritar_io::{BackgroundFold, CHUNK_BYTES, ChecksumAlgorithms, ChecksumHasher, Chunk, Source};
 
-use super::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyDigests, LegacyHasher};
+use super::legacy::named_digests;
+use super::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyDigests};
 
 /// A shared handle to the size and digests of an archive file. The digests become available once the source has been
 /// read to its end and closed.
@@ -41,7 +42,7 @@ pub struct ArchiveHasher {
     is_needed: bool,
     digests: DigestHasher,
     /// Computes MD5 and SHA-1 for a listing.
-    legacy: LegacyHasher,
+    legacy: ChecksumHasher,
     /// Computes the further checksums that sidecar files record.
     checksums: ChecksumHasher,
     signatures: Vec<DetachedSignatures>,
@@ -55,7 +56,7 @@ impl ArchiveHasher {
         Self {
             is_needed,
             digests: DigestHasher::new(hashes),
-            legacy: LegacyHasher::default(),
+            legacy: ChecksumHasher::default(),
             checksums: ChecksumHasher::default(),
             signatures,
         }
@@ -64,7 +65,7 @@ impl ArchiveHasher {
     /// Makes the hasher also compute MD5 or SHA-1.
     #[must_use]
     pub fn with_legacy(self, hashes: LegacyAlgorithms) -> Self {
-        Self { is_needed: self.is_needed || hashes.any(), legacy: LegacyHasher::new(hashes), ..self }
+        Self { is_needed: self.is_needed || hashes.any(), legacy: hashes.hasher(), ..self }
     }
 
     pub(crate) fn with_checksums(self, algorithms: ChecksumAlgorithms) -> Self {
@@ -84,7 +85,7 @@ impl ArchiveHasher {
         let signatures = self.signatures.into_iter().map(DetachedSignatures::verify).collect();
         Results {
             digests: self.digests.finish(),
-            legacy: self.legacy.finish(),
+            legacy: named_digests(self.legacy),
             checksums: self.checksums.finish(),
             signatures,
         }

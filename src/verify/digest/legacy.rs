@@ -5,9 +5,8 @@
 
 use std::collections::VecDeque;
 
-use md5::{Digest as _, Md5};
-use sha1::Sha1;
-use veritar_core::hex;
+use veritar_core::{ChecksumAlgorithm, hex};
+use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
 /// The legacy digests to compute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -24,46 +23,33 @@ impl LegacyAlgorithms {
     pub fn any(self) -> bool {
         self.md5 || self.sha1
     }
+
+    pub(super) fn hasher(self) -> ChecksumHasher {
+        let mut algorithms = ChecksumAlgorithms::default();
+        if self.md5 {
+            algorithms = algorithms.with(ChecksumAlgorithm::Md5);
+        }
+        if self.sha1 {
+            algorithms = algorithms.with(ChecksumAlgorithm::Sha1);
+        }
+        ChecksumHasher::new(algorithms)
+    }
 }
 
 /// The name and hexadecimal value of each digest that was asked for.
 pub type LegacyDigests = Vec<(&'static str, String)>;
 
-/// Computes MD5 and SHA-1 in one pass.
-#[derive(Clone, Default)]
-pub(crate) struct LegacyHasher {
-    md5: Option<Md5>,
-    sha1: Option<Sha1>,
-}
-
-impl LegacyHasher {
-    #[must_use]
-    pub(crate) fn new(hashes: LegacyAlgorithms) -> Self {
-        Self { md5: hashes.md5.then(Default::default), sha1: hashes.sha1.then(Default::default) }
-    }
-
-    pub(crate) fn update(&mut self, bytes: &[u8]) {
-        if let Some(md5) = &mut self.md5 {
-            md5.update(bytes);
-        }
-        if let Some(sha1) = &mut self.sha1 {
-            sha1.update(bytes);
-        }
-    }
-
-    #[must_use]
-    pub(crate) fn finish(self) -> LegacyDigests {
-        let md5 = self.md5.map(|hasher| ("md5", hex(&hasher.finalize())));
-        let sha1 = self.sha1.map(|hasher| ("sha1", hex(&hasher.finalize())));
-        md5.into_iter().chain(sha1).collect()
-    }
+/// Finishes a hasher from [`LegacyAlgorithms::hasher`].
+pub(super) fn named_digests(hasher: ChecksumHasher) -> LegacyDigests {
+    let name = |algorithm| if algorithm == ChecksumAlgorithm::Md5 { "md5" } else { "sha1" };
+    hasher.finish().into_iter().map(|(algorithm, digest)| (name(algorithm), hex(&digest))).collect()
 }
 
 /// Computes the legacy digests of members in the reader's thread. The digests are queued until the caller asks for
 /// them, because the other digests of a member arrive later from the worker threads.
 pub struct LegacyMemberHasher {
     hashes: LegacyAlgorithms,
-    current: Option<(u64, LegacyHasher)>,
+    current: Option<(u64, ChecksumHasher)>,
     finished: VecDeque<(u64, LegacyDigests)>,
 }
 
@@ -76,7 +62,7 @@ impl LegacyMemberHasher {
 
     /// Starts hashing the member with this number. Call it only for members that have content.
     pub fn begin(&mut self, member: u64) {
-        self.current = Some((member, LegacyHasher::new(self.hashes)));
+        self.current = Some((member, self.hashes.hasher()));
     }
 
     /// Adds content to the current member.
@@ -91,7 +77,7 @@ impl LegacyMemberHasher {
         if let Some((member, hasher)) = self.current.take()
             && is_complete
         {
-            self.finished.push_back((member, hasher.finish()));
+            self.finished.push_back((member, named_digests(hasher)));
         }
     }
 

@@ -10,7 +10,6 @@ pub(crate) use archive::hash_source_into;
 pub use archive::{ArchiveDigests, ArchiveHasher, hash_source};
 pub use batch::HashedContent;
 pub use content::ContentHasher;
-pub(crate) use legacy::LegacyHasher;
 pub use legacy::{LegacyAlgorithms, LegacyDigests, LegacyMemberHasher};
 pub use members::{HashingPanicked, MemberHasher};
 

@@ -71,7 +71,7 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
     let levels = if archive.file().is_some() { MAX_PARENT_LEVELS } else { 0 };
     let mut first_error = None;
     for level in 0..=levels {
-        let groups = groups(archive, &identity, level, directories);
+        let groups = groups(archive, || identity.properties(), level, directories);
         let mut covering: Vec<(Match, &Group)> =
             groups.iter().filter_map(|group| Some((best_match(group, &identity)?, group))).collect();
         // The group that is named after the archive comes first. The other groups follow, sorted from the strongest
@@ -115,7 +115,8 @@ pub(crate) fn recorded_md5(archive: &ArchivePath, directories: &FolderChecksums)
     let identity = Identity::new(archive);
     let mut par2_file = None;
     let mut digests = Vec::new();
-    for group in groups(archive, &identity, 0, directories) {
+    let own_name = CoveredProperty::FileName(archive.file_name()?.into());
+    for group in groups(archive, || vec![own_name], 0, directories) {
         let sets = descriptions(&group.volumes);
         let own_md5 = |files: &Vec<FileDescription>| match (files.as_slice(), identity.find(files, 0)) {
             ([only], _) if group.has_archive_name => Some(only.md5),
@@ -132,8 +133,23 @@ pub(crate) fn recorded_md5(archive: &ArchivePath, directories: &FolderChecksums)
     Some(RecordedMd5 { par2_file: par2_file?, digests })
 }
 
-/// Returns the groups that are `level` directories above the archive and may cover it.
-fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, directories: &FolderChecksums) -> Vec<Group> {
+/// Returns the PAR2 file that can decide the verdict on `archive`. There is none if the archive has a receipt.
+pub(crate) fn deciding_par2_file(archive: &ArchivePath, directories: &FolderChecksums) -> Option<ArchivePath> {
+    let is_unlisted = matches!(archive, ArchivePath::Object(object) if !object.is_listed());
+    if is_unlisted || archive.with_suffix(RECEIPT_SUFFIX)?.exists() {
+        return None;
+    }
+    Some(recorded_md5(archive, directories)?.par2_file)
+}
+
+/// Returns the groups that are `level` directories above the archive, and have its name or cover a file with one of its
+/// `properties`. Those are only computed if there are PAR2 files, because that can read the archive.
+fn groups(
+    archive: &ArchivePath,
+    properties: impl FnOnce() -> Vec<CoveredProperty>,
+    level: usize,
+    directories: &FolderChecksums,
+) -> Vec<Group> {
     let Some(name) = archive.file_name() else { return Vec::new() };
     // An `ArchivePath` always names a file. The directory to search is therefore represented by the path that the
     // archive would have in it. No file needs to exist at that path.
@@ -145,11 +161,10 @@ fn groups(archive: &ArchivePath, identity: &Identity<'_>, level: usize, director
         _ => return Vec::new(),
     };
 
-    // The candidates are the group that is named after the archive, and those that cover a similar file.
     let own_base = (level == 0 && files.groups.contains_key(name)).then_some(name);
     let index = files.index.get_or_init(|| index_of(&files, &path_in_directory));
     let mut bases: BTreeSet<&str> = own_base.into_iter().collect();
-    for property in identity.properties() {
+    for property in properties() {
         if let Some(candidates) = index.get(&property) {
             bases.extend(candidates.iter().take(MAX_CANDIDATES).map(String::as_str));
         }

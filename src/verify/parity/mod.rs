@@ -39,7 +39,7 @@ use repair::Repairer;
 
 use crate::records::{FolderChecksums, link_target};
 
-pub(crate) use find::recorded_md5;
+pub(crate) use find::{deciding_par2_file, recorded_md5};
 pub use layout::{ParityLayout, Percent};
 pub use write::write_parity;
 

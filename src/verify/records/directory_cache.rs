@@ -30,6 +30,17 @@ pub struct FolderChecksums {
     names: Mutex<Option<DirectoryNames>>,
     #[cfg(feature = "parity")]
     par2: super::par2_files::Par2Directories,
+    #[cfg(feature = "parity")]
+    siblings: Mutex<Option<Siblings>>,
+}
+
+/// The listing of a directory in an object store, in which the user named only single objects.
+#[cfg(feature = "parity")]
+struct Siblings {
+    directory: PathBuf,
+    read: Instant,
+    /// An object that has the listing, or `None` if the store refused it.
+    listed: Option<ArchivePath>,
 }
 
 /// The checksum files with unusual names in one directory.
@@ -68,6 +79,24 @@ impl FolderChecksums {
     #[cfg(feature = "parity")]
     pub(crate) fn par2_files(&self, file: &ArchivePath) -> io::Result<Arc<super::Par2Files>> {
         self.par2.in_directory_of(file)
+    }
+
+    /// Lists the directory of an object, and returns a path from which all its sidecar files can be found. Returns
+    /// `None` if they can be found from `file` itself, or if the directory cannot be listed.
+    #[cfg(feature = "parity")]
+    pub(crate) fn with_siblings(&self, file: &ArchivePath) -> Option<ArchivePath> {
+        let ArchivePath::Object(object) = file else { return None };
+        if object.is_listed() || object.url.is_web() {
+            return None;
+        }
+        let directory = directory_key(file);
+        let mut last = self.siblings.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_current = last.as_ref().is_some_and(|last| last.directory == directory && last.read.elapsed() < MAX_AGE);
+        if !is_current {
+            let listed = object.with_siblings().ok().map(ArchivePath::Object);
+            *last = Some(Siblings { directory, read: Instant::now(), listed });
+        }
+        last.as_ref()?.listed.as_ref()?.with_file_name(file.file_name()?)
     }
 
     /// Returns the list at `path`, or `None` if there is no such file.

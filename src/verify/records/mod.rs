@@ -20,7 +20,7 @@ use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_probe::BackupPart;
 
 use crate::compare::{ChecksumList, ChecksumScope, Record};
-use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name};
+use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name, rotated_archive};
 
 pub use directory_cache::FolderChecksums;
 pub use names::{RECORD_BYTES, par2_base};
@@ -43,13 +43,7 @@ pub(crate) fn sidecar_paths(
         .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Directory));
     // SQLite keeps changes to a database in files with these suffixes.
     let logs: Vec<_> = ["-wal", "-journal"].into_iter().filter_map(|suffix| archive.with_suffix(suffix)).collect();
-    files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs).chain(par2_without_receipt(archive))
-}
-
-/// Returns `NAME.par2` if it exists on a disk and can decide the verdict, which it cannot if there is a receipt.
-fn par2_without_receipt(archive: &ArchivePath) -> Option<ArchivePath> {
-    let existing = |suffix| archive.with_suffix(suffix).filter(|path| path.file().is_some() && path.exists());
-    existing(".par2").filter(|_| existing(RECEIPT_SUFFIX).is_none())
+    files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs)
 }
 
 /// Reads the digests of `archive` from the checksum lists that cover its entire directory.
@@ -104,7 +98,10 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
         }
         // A PAR2 file is treated like a checksum file.
         None if is_par2(path) => !directories.contains(&directory(path)),
-        None => true,
+        None => {
+            let archive = path.file_name().and_then(rotated_archive).and_then(|name| path.with_file_name(&name));
+            !archive.is_some_and(|archive| archives.contains(&archive))
+        }
     })
 }
 

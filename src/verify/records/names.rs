@@ -77,6 +77,17 @@ fn classify_unusual_name(name: &str) -> Option<(RecordKind, &str)> {
     is_list.then_some((RecordKind::Checksums(ChecksumScope::Directory), ""))
 }
 
+/// Returns `NAME.1` for a checksum file such as `NAME.sha256.1`, which logrotate has renamed together with its archive.
+pub(super) fn rotated_archive(name: &str) -> Option<String> {
+    let (original, generation) = name.rsplit_once('.').filter(|(_, generation)| is_number(generation))?;
+    let (kind, archive) = classify_name(original)?;
+    (kind == RecordKind::Checksums(ChecksumScope::Archive)).then(|| format!("{archive}.{generation}"))
+}
+
+fn is_number(digits: &str) -> bool {
+    !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit())
+}
+
 /// Returns `BASE` for the name of a PAR2 file, which is `BASE.par2` or has the form `BASE.vol0+1.par2`.
 pub fn par2_base(name: &str) -> Option<&str> {
     let (stem, suffix) = name.rsplit_once('.')?;
@@ -93,7 +104,6 @@ pub fn par2_base(name: &str) -> Option<&str> {
 fn is_volume_part(part: &str) -> bool {
     let Some((word, numbers)) = part.split_at_checked("vol".len()) else { return false };
     let Some((first, count)) = numbers.split_once(['+', '-']) else { return false };
-    let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
     word.eq_ignore_ascii_case("vol") && is_number(first) && is_number(count)
 }
 
@@ -112,6 +122,10 @@ impl UnusualNames {
         let mut found = Self::default();
         let mut freely_named = Vec::new();
         for name in names.iter().filter(|name| *name != DIRECTORY_CHECKSUMS) {
+            if let Some(archive) = rotated_archive(name) {
+                found.by_archive.entry(archive).or_default().push((name.clone(), ChecksumScope::Archive));
+                continue;
+            }
             let Some((RecordKind::Checksums(scope), archive)) = classify_name(name) else { continue };
             let prefix = format!("{archive}.");
             let mut same_prefix = names.range(prefix.clone()..).take_while(|other| other.starts_with(&prefix));

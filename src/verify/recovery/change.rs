@@ -1,4 +1,7 @@
-//! Compares an archive with the MD5 in its PAR2 files, if nothing else would reveal a changed byte.
+//! Reads an archive a second time, if nothing in the first pass would have revealed a changed byte.
+//!
+//! It is compared with the MD5 in its PAR2 files, or with checksum files that only a listing of its directory in an
+//! object store reveals. Such a listing can take many requests, so the first pass does without it.
 
 use std::io::{self, Read as _};
 
@@ -8,14 +11,15 @@ use veritar_envelope::Integrity;
 use veritar_io::{ArchivePath, CHUNK_BYTES};
 
 use super::{Advice, is_damage, is_rereadable};
-use crate::compare::{CHANGED, Comparison, POSSIBLY_CHANGED, UNCHANGED};
+use crate::compare::{CHANGED, Comparison, POSSIBLY_CHANGED, Record, UNCHANGED};
 use crate::options::VerifyOptions;
 use crate::parity::{Parity, recorded_md5};
-use crate::records::{FolderChecksums, link_target};
+use crate::records::{FolderChecksums, link_target, sidecar_records};
 use crate::repair::ParityResult;
 use crate::result::Verification;
+use crate::sidecars::compare_file;
 
-/// Compares the `files`, which are the archive or its parts. Each one that has PAR2 files is read again.
+/// Compares the `files`, which are the archive or its parts.
 pub(crate) fn find_change(
     verification: &mut Verification,
     files: &[ArchivePath],
@@ -29,9 +33,15 @@ pub(crate) fn find_change(
         return;
     }
 
-    // A directory in an object store is not listed just for this purpose, because that can take many requests.
-    let is_unlisted = |file: &ArchivePath| matches!(file, ArchivePath::Object(object) if !object.is_listed());
-    for file in files.iter().filter(|file| !is_unlisted(file) && is_rereadable(file)) {
+    for file in files.iter().filter(|file| is_rereadable(file)) {
+        let listed = directories.with_siblings(file);
+        if listed.as_ref().is_some_and(|listed| compare_with_records(verification, listed, directories, options)) {
+            continue;
+        }
+        let file = listed.as_ref().unwrap_or(file);
+        if matches!(file, ArchivePath::Object(object) if !object.is_listed()) {
+            continue;
+        }
         let result = compare(file, directories, options).or_else(|| compare(&link_target(file)?, directories, options));
         let Some((comparison, finding)) = result else { continue };
         verification.outcome.compared.push(comparison);
@@ -39,6 +49,29 @@ pub(crate) fn find_change(
             verification.outcome.add_finding(finding, options);
         }
     }
+}
+
+/// Returns whether `file` has a recorded digest that the first pass did not know.
+fn compare_with_records(
+    verification: &mut Verification,
+    file: &ArchivePath,
+    directories: &FolderChecksums,
+    options: &VerifyOptions,
+) -> bool {
+    let mut records = sidecar_records(file, &[], directories);
+    records.retain(|record| verification.compared.iter().all(|known| known.with != record.origin));
+    records.retain(Record::has_record);
+    let findings = match compare_file(file, &records, options.read.threads) {
+        Ok(compared) => {
+            verification.outcome.compared.extend(compared.comparisons);
+            compared.findings
+        }
+        Err(error) => vec![Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), error.to_string())],
+    };
+    for finding in findings {
+        verification.outcome.add_finding(finding, options);
+    }
+    records.iter().any(Record::has_digest)
 }
 
 /// Returns `None` if no PAR2 file names `file`.

@@ -80,10 +80,17 @@ pub fn paths_in_checksum_lists(archive: &ArchivePath) -> Vec<PathBuf> {
 /// Returns the paths of the other files that the verdict on `archive` depends on, except the lists that cover its
 /// entire directory. These are its sidecar files, which need not exist, and its parts.
 pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> Vec<ArchivePath> {
-    let Some(split) = SplitArchive::find(archive) else { return records::sidecar_paths(archive, lists).collect() };
-    let with_sidecars = |path: ArchivePath| records::sidecar_paths(&path, lists).chain([path]);
+    let Some(split) = SplitArchive::find(archive) else { return sidecars_of_file(archive, lists).collect() };
+    let with_sidecars = |path: ArchivePath| sidecars_of_file(&path, lists).chain([path]);
     let unused = split.unused_file.as_ref().and_then(|name| archive.with_file_name(name));
     split.all_paths().flat_map(with_sidecars).chain(unused).collect()
+}
+
+fn sidecars_of_file(file: &ArchivePath, lists: &FolderChecksums) -> impl Iterator<Item = ArchivePath> + use<> {
+    let paths = records::sidecar_paths(file, lists);
+    #[cfg(feature = "parity")]
+    let paths = paths.chain(crate::parity::deciding_par2_file(file, lists));
+    paths
 }
 
 /// Reads the digests of `archive` and its parts from the checksum lists that cover its entire directory.

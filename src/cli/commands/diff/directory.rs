@@ -12,8 +12,8 @@ use veritar_history::{TimeSource, date_in};
 use veritar_io::ArchivePath;
 use veritar_report::{ComparedDirectory, Completeness, write_directory_diff, write_directory_diff_document};
 use veritar_verify::{
-    Alignment, ArchivedMembers, Digests, DirectoryError, DirectoryOptions, FolderChecksums, NamedTime, PathFilter,
-    Progress, Record, StartClues, TimeRange, absolute_paths, compare_directory, sidecar_receipt, sidecar_records,
+    Alignment, ArchivedMembers, Digests, DirectoryError, DirectoryOptions, NamedTime, PathFilter, Progress, StartClues,
+    TimeRange, absolute_paths, compare_directory, sidecar_receipt,
 };
 
 use super::patterns::warn_unless_relative;
@@ -87,21 +87,13 @@ pub(super) fn run(
     Ok(inspect::worse(reader.exit, exit))
 }
 
-/// Opens the archive or listing. An archive is compared with its receipt and its checksum files while it is read.
+/// Opens the archive or listing.
 fn open(path: &ArchivePath, reader: &SideReader<'_>) -> Result<Side, CliError> {
-    let mut side = Side::open(path, reader)?;
-    match side.content {
-        SideContent::Archive(_) => {
-            // Without certificates, signatures have no record. `Side::open` has already added those that are needed.
-            side.records = sidecar_records(path, &[], &FolderChecksums::default());
-            side.records.retain(Record::has_record);
-        }
-        SideContent::Listing(_) => {}
-        SideContent::Summary(_) => {
-            return Err(CliError::Usage(format!(
-                "{path} is a receipt or report, which does not list the members; give the archive or its listing"
-            )));
-        }
+    let side = Side::open(path, reader)?;
+    if side.summary().is_some() {
+        return Err(CliError::Usage(format!(
+            "{path} is a receipt or report, which does not list the members; give the archive or its listing"
+        )));
     }
     Ok(side)
 }

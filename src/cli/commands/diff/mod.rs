@@ -18,9 +18,9 @@ use veritar_core::{Entry, code};
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
-    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
-    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, StoredList, StoredMember,
-    TooManyMembers, WithUnchanged,
+    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, FolderChecksums, HashAlgorithms,
+    MemberComparison, MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, StoredList,
+    StoredMember, TooManyMembers, WithUnchanged, sidecar_records,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -286,7 +286,13 @@ impl Side {
                 SideContent::Summary(summary.map_err(|reason| CliError::Usage(format!("{path}: {reason}")))?)
             }
         };
-        Ok(Self { name: path.name(), content, entry, records: Vec::new() })
+        // Without certificates, signatures have no record. The archive already has those that are needed.
+        let mut records = match content {
+            SideContent::Archive(_) => sidecar_records(path, &[], &FolderChecksums::default()),
+            SideContent::Listing(_) | SideContent::Summary(_) => Vec::new(),
+        };
+        records.retain(Record::has_record);
+        Ok(Self { name: path.name(), content, entry, records })
     }
 
     fn summary(&self) -> Option<ContentSummary> {

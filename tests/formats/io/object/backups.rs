@@ -16,6 +16,15 @@ fn storage(folder: &Path) -> PathBuf {
     folder.join("dtr-registry-1a2b3c4d5e6f/_data")
 }
 
+/// Runs a script in which `curl` has the credentials of the store, and `BUCKET` is the address of its bucket.
+fn shell(server: &servers::Server, folder: &Path, script: &str) -> String {
+    let curl = "curl --fail --silent --show-error --aws-sigv4 aws:amz:us-east-1:s3 --user key:hidden-secret";
+    let script = script.replace("curl", curl).replace("BUCKET", &format!("http://{}/backups", server.address));
+    let output = tool("sh").args(["-e", "-c", &script]).current_dir(folder).output().unwrap();
+    assert!(output.status.success(), "{script}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
 #[test]
 fn backups_are_published_in_a_store() {
     const TARGET: &str = "s3://backups/nightly";
@@ -105,13 +114,7 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
             veritar(&[&command[..], &["--unencrypted", "--redundancy", "1%", "--keep-last", "1"]].concat());
         assert_eq!(code, 0, "{out}{error}");
     };
-    let shell = |script: &str| {
-        let curl = "curl --fail --silent --show-error --aws-sigv4 aws:amz:us-east-1:s3 --user key:hidden-secret";
-        let script = script.replace("curl", curl).replace("BUCKET", &format!("http://{}/backups", server.address));
-        let output = tool("sh").args(["-e", "-c", &script]).current_dir(&folder).output().unwrap();
-        assert!(output.status.success(), "{script}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
+    let shell = |script: &str| shell(&server, folder.path(), script);
     back_up("one");
     back_up("two");
     let list = shell("curl 'BUCKET?list-type=2'");
@@ -126,6 +129,32 @@ fn par2_files_are_written_read_and_deleted_in_a_store() {
     );
     let (code, out, error) = veritar(&["verify", &format!("{TARGET}two.tar")]);
     assert!(code == 1 && out.contains("source/repairable") && out.contains("(1 of"), "{code} {out}{error}");
+}
+
+#[test]
+#[ignore = "nightly: starts a store"]
+fn a_single_object_is_compared_with_every_kind_of_checksum() {
+    let Some(server) = servers::seaweed() else { return };
+    if !program("curl") || !program("par2") {
+        return;
+    }
+    for (directory, record) in [
+        ("own", "md5sum a.tar > a.tar.md5"),
+        ("list", "sha256sum a.tar > checksums.txt"),
+        ("par2", "par2 create -s1000 -c4 monday.par2 a.tar; rm *.vol*"),
+    ] {
+        let folder = scratch();
+        let verify_after = |change: &str| {
+            let put = "curl --request PUT --header x-amz-content-sha256:UNSIGNED-PAYLOAD --data-binary";
+            shell(&server, folder.path(), &format!("{change}; for f in *; do {put} @$f BUCKET/{directory}/$f; done"));
+            let archive = format!("s3://backups/{directory}/a.tar");
+            run(&server, &server.address, &["verify", "--allow-unknown", "--fail-on", "warning", &archive])
+        };
+        let (code, out, error) = verify_after(&format!("seq 9000 > data; tar -cf a.tar data; {record}"));
+        assert_eq!(code, 0, "{record}: {out}{error}");
+        let (code, out, error) = verify_after("sed -i s/8999/xxxx/ a.tar");
+        assert!(code == 1 && out.contains("error[source/digest-mismatch]"), "{record}: {out}{error}");
+    }
 }
 
 /// `curl` asks the store, because veritar should not confirm itself.
