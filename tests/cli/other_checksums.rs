@@ -35,13 +35,16 @@ fn every_checksum_of_coreutils_reveals_a_changed_byte() {
 
 #[test]
 fn a_checksum_file_that_was_rotated_with_its_archive_still_applies() {
-    let shell = Shell::new(&format!(
-        "{TAR}; sha256sum b/a.tar > b/a.tar.sha256.1; mv b/a.tar b/a.tar.1
-         echo 1 >> site/data; tar -cf b/a.tar site; sha256sum b/a.tar > b/a.tar.sha256"
-    ));
-    let verify = "veritar verify --allow-unknown --fail-on warning b/* >&2";
-    shell.ok(verify);
-    shell.fails(&format!("sed -i s/8999/xxxx/ b/a.tar.1; {verify}"), 1, &["source/digest-mismatch", "a.tar.sha256.1"]);
+    for (algorithm, generation) in [("sha256", ".1"), ("md5", ".1"), ("sha256", "-20261231")] {
+        let record = format!("{algorithm}sum b/a.tar > b/a.tar.{algorithm}");
+        let shell = Shell::new(&format!(
+            "{TAR}; {record}{generation}; mv b/a.tar b/a.tar{generation}
+             echo 1 >> site/data; tar -cf b/a.tar site; {record}"
+        ));
+        let verify = "veritar verify --allow-unknown --fail-on warning b/* >&2";
+        shell.ok(verify);
+        shell.fails(&format!("sed -i s/8999/xxxx/ b/a.tar{generation}; {verify}"), 1, &["source/digest-mismatch"]);
+    }
 }
 
 #[test]

@@ -78,10 +78,12 @@ pub(super) fn sets(archive: &ArchivePath, directories: &FolderChecksums) -> Resu
         // match to the weakest.
         covering.sort_by_key(|(reason, group)| (!group.has_archive_name, *reason));
 
-        let mut sets = Vec::new();
+        let mut sets: Vec<FoundSet> = Vec::new();
         for (reason, group) in covering.into_iter().take(MAX_SETS) {
+            // The backups of one job can have the same size and start, so their sets never replace the archive's own.
+            let is_of_other_backup = !reason.is_by_name() && sets.iter().any(|found| found.reason < reason);
             // Weak matches are only tried if no better match gave a set.
-            if reason.is_weak() && !sets.is_empty() {
+            if is_of_other_backup || (reason.is_weak() && !sets.is_empty()) {
                 break;
             }
             match read_sets(archive, group, &identity) {

@@ -23,7 +23,9 @@ pub(super) enum Match {
     Path,
     /// The file has the name of the archive, in a directory that has since been renamed.
     FileName,
-    /// The file has the size and the first bytes of the archive.
+    /// No file exists under the name in the set, and its size and its first bytes match the archive.
+    Renamed,
+    /// The file has the size and the first bytes of the archive, but still exists under its own name.
     Content,
     /// No file exists under the name in the set, and either its size or its first bytes match the archive.
     MissingAndSimilar,
@@ -32,6 +34,11 @@ pub(super) enum Match {
 }
 
 impl Match {
+    /// Whether the set has the file name of the archive.
+    pub(super) fn is_by_name(self) -> bool {
+        self < Self::Renamed
+    }
+
     /// Whether neither the name nor the content clearly identifies the archive.
     pub(super) fn is_weak(self) -> bool {
         self > Self::Content
@@ -101,7 +108,7 @@ impl<'a> Identity<'a> {
         let has_size = self.archive.bytes() == Some(file.bytes);
         let has_head = self.head_md5() == Some(file.head_md5);
         if has_size && has_head {
-            return Some(Match::Content);
+            return Some(if self.is_missing(file, level) { Match::Renamed } else { Match::Content });
         }
         let reason = if has_size || has_head {
             Match::MissingAndSimilar

@@ -37,7 +37,7 @@ use find::{FoundSet, OpenedFile};
 use locate::BlockLocation;
 use repair::Repairer;
 
-use crate::records::{FolderChecksums, link_target};
+use crate::records::{FolderChecksums, link_target, split_generation};
 
 pub(crate) use find::{deciding_par2_file, recorded_md5};
 pub use layout::{ParityLayout, Percent};
@@ -134,6 +134,10 @@ impl std::fmt::Display for ParityAssessment {
     }
 }
 
+/// An archive that was modified this long after its PAR2 files may be the next backup. Merely copying the archive and
+/// its PAR2 files leaves their times closer together.
+pub(crate) const MIN_BACKUP_INTERVAL: Duration = Duration::from_hours(1);
+
 /// The PAR2 files of an archive.
 pub struct Parity {
     archive: ArchivePath,
@@ -186,6 +190,35 @@ impl Parity {
     pub(crate) fn archive_modified_after(&self) -> Option<Duration> {
         let written = self.files().filter_map(ArchivePath::modified).max()?;
         self.archive.modified()?.duration_since(written).ok()
+    }
+
+    /// Returns the name that the PAR2 files state, if it may be that of another backup. The archive counts as renamed
+    /// only if no file has that name, and if it was written at about the same time as the PAR2 files.
+    pub(crate) fn other_backup(&self) -> Option<&[u8]> {
+        let is_renamed = |found: &FoundSet| {
+            let written = found.volumes.iter().filter_map(ArchivePath::modified).max();
+            let distance = written.zip(self.archive.modified()).map(|(written, modified)| {
+                written.duration_since(modified).unwrap_or_else(|earlier| earlier.duration())
+            });
+            let is_missing = matches!(find::other_file(&self.archive, found, &found.archive().name), Ok(None));
+            is_missing && distance.is_some_and(|distance| distance <= MIN_BACKUP_INTERVAL)
+        };
+        let found = self.sets.iter().find(|found| !found.reason.is_by_name() && !is_renamed(found))?;
+        Some(&found.archive().name)
+    }
+
+    /// Returns the name of a rotated archive, such as `NAME.1`, that is exactly the file which the PAR2 files describe.
+    /// They were then probably left behind when that archive was renamed.
+    pub(crate) fn rotated_backup(&self) -> Option<String> {
+        let own_name = self.archive.file_name()?;
+        let is_described = |file: ArchivePath| {
+            let has_size = self.sets.iter().any(|found| file.bytes() == Some(found.archive().bytes));
+            let is_intact = |content: Box<dyn ReadAt>| self.assess_file(&*content).is_ok_and(|found| found.is_intact);
+            has_size && file.read_at().is_ok_and(is_intact)
+        };
+        let mut names = self.archive.sibling_names().ok()?;
+        names.retain(|name| split_generation(name).is_some_and(|(original, _)| original == own_name));
+        names.into_iter().find(|name| self.archive.with_file_name(name).is_some_and(is_described))
     }
 
     /// Sets the number of threads. The default is one for each processor.

@@ -23,6 +23,7 @@ use crate::compare::{ChecksumList, ChecksumScope, Record};
 use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name, rotated_archive};
 
 pub use directory_cache::FolderChecksums;
+pub(crate) use names::split_generation;
 pub use names::{RECORD_BYTES, par2_base};
 #[cfg(feature = "parity")]
 pub(crate) use par2_files::{CoveredProperty, Par2Files};
@@ -190,6 +191,9 @@ fn read_files(
             RecordKind::Checksums(ChecksumScope::OtherArchive) => {
                 read_record(path, *kind, &paths, certificates).filter(|(_, record)| record.has_digest())
             }
+            kind if path.file_name().and_then(rotated_archive).is_some() => {
+                read_record(path, *kind, &with_unrotated_paths(&paths), certificates)
+            }
             kind => read_record(path, *kind, &paths, certificates),
         };
         let (modified, record) = record?;
@@ -205,6 +209,12 @@ fn read_files(
 
     remove_needless_algorithms(&mut records);
     records
+}
+
+/// Adds the paths that a rotated archive had when its checksum was written.
+fn with_unrotated_paths(paths: &[PathBuf]) -> Vec<PathBuf> {
+    let unrotated = |path: &PathBuf| Some(path.with_file_name(split_generation(path.file_name()?.to_str()?)?.0));
+    paths.iter().cloned().chain(paths.iter().filter_map(unrotated)).collect()
 }
 
 /// Removes the checksums of slower algorithms if there is a SHA-256. However, a list for the whole directory does not

@@ -79,9 +79,15 @@ fn classify_unusual_name(name: &str) -> Option<(RecordKind, &str)> {
 
 /// Returns `NAME.1` for a checksum file such as `NAME.sha256.1`, which logrotate has renamed together with its archive.
 pub(super) fn rotated_archive(name: &str) -> Option<String> {
-    let (original, generation) = name.rsplit_once('.').filter(|(_, generation)| is_number(generation))?;
+    let (original, generation) = split_generation(name)?;
     let (kind, archive) = classify_name(original)?;
-    (kind == RecordKind::Checksums(ChecksumScope::Archive)).then(|| format!("{archive}.{generation}"))
+    (kind == RecordKind::Checksums(ChecksumScope::Archive)).then(|| format!("{archive}{generation}"))
+}
+
+/// Splits a name before the suffix that logrotate adds, such as `.1` or `-20261231`.
+pub(crate) fn split_generation(name: &str) -> Option<(&str, &str)> {
+    let (original, number) = name.rsplit_once(['.', '-'])?;
+    is_number(number).then(|| name.split_at(original.len()))
 }
 
 fn is_number(digits: &str) -> bool {

@@ -9,7 +9,7 @@ use std::io::{self, Cursor};
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Area, Finding, KnownSecrets, Location, shell_quoted, to_usize};
+use veritar_core::{Area, Finding, KnownSecrets, Location, escaped_short, shell_quoted, to_usize};
 use veritar_envelope::Integrity;
 use veritar_io::{ArchivePath, ReadAt};
 
@@ -106,8 +106,11 @@ impl Advice<'_> {
         } else if let Some(reason) = self.stale_reason(&parity, &*content, &assessment)? {
             format!("are probably stale (from an earlier backup): {reason}")
         } else {
-            let was_tried = is_trial_affordable(&*content, &assessment);
-            let condition = if was_tried { "" } else { " if they were written for this version of it" };
+            let condition = match parity.other_backup() {
+                Some(name) => format!(" if it is a copy of {}", escaped_short(name)),
+                None if is_trial_affordable(&*content, &assessment) => String::new(),
+                None => " if they were written for this version of it".to_owned(),
+            };
             let command = format!("veritar repair {} --to FILE", shell_quoted(&self.archive.name()));
             let message =
                 format!("the PAR2 files next to the archive can repair it{condition} ({assessment}); run `{command}`");

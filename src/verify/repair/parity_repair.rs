@@ -54,11 +54,13 @@ impl ParityRepair<'_> {
             return Ok(ParityResult::Stale("they describe a file with a different digest".to_owned()));
         }
 
+        let rotated_backup = self.parity.rotated_backup();
         let check = VersionCheck {
             damaged: self.damaged,
             restored: &restored,
             has_intact_block: assessment.damaged_blocks < assessment.blocks,
             modified_after: self.parity.archive_modified_after().unwrap_or_default(),
+            other_backup: rotated_backup.as_deref().map(str::as_bytes).or(self.parity.other_backup()),
             options: self.options,
         };
         // The digest either matches or was not recorded. A match improves the result by one step: `Stale` becomes

@@ -20,6 +20,7 @@ use super::assessment::{AssessedMember, SalvageAssessment, assess_members};
 use super::expected::ExpectedMembers;
 use crate::archive::Archive;
 use crate::options::ReadOptions;
+use crate::parity::MIN_BACKUP_INTERVAL;
 use crate::reader::ArchiveReader;
 
 /// The number of bytes at the start of a file that are enough to detect its format.
@@ -41,10 +42,6 @@ const MAX_MESSAGES: usize = 1000;
 /// The coarsest resolution of modification times in common file systems.
 const TIME_RESOLUTION: Duration = Duration::from_secs(2);
 
-/// An archive that was modified this long after its PAR2 files may be the next backup. Merely copying the archive and
-/// its PAR2 files leaves their times closer together.
-const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(60 * 60);
-
 /// Up to this many different bytes in a trailer are treated as damage. A different checksum changes more bytes.
 const MAX_DAMAGED_TRAILER_BYTES: usize = 2;
 
@@ -63,6 +60,8 @@ pub(super) struct VersionCheck<'a> {
     pub(super) has_intact_block: bool,
     /// The time from writing the PAR2 files to the last modification of the archive.
     pub(super) modified_after: Duration,
+    /// The name of another backup for which the PAR2 files may have been written.
+    pub(super) other_backup: Option<&'a [u8]>,
     pub(super) options: &'a ReadOptions,
 }
 
@@ -82,9 +81,16 @@ impl VersionCheck<'_> {
         let by_content =
             if is_truncated_or_zeroed { Version::Same } else { self.compare_contents(has_same_trailer, secrets) };
 
-        // Even if the content agrees, a newer backup may have differed in the part that is lost.
-        let may_be_newer_backup = self.modified_after > MIN_BACKUP_INTERVAL && !has_same_trailer;
-        if may_be_newer_backup && matches!(by_content, Version::Same) { modified_later() } else { by_content }
+        if has_same_trailer || !matches!(by_content, Version::Same) {
+            return by_content;
+        }
+
+        // Although the content agrees, another backup may have differed in the part that is lost.
+        match self.other_backup {
+            Some(name) => Version::Unknown(format!("they were written for {}", escaped_short(name))),
+            None if self.modified_after > MIN_BACKUP_INTERVAL => modified_later(),
+            None => Version::Same,
+        }
     }
 
     fn compare_contents(&self, has_same_trailer: bool, secrets: &mut dyn SecretProvider) -> Version {

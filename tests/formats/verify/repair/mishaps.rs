@@ -164,6 +164,32 @@ fn par2_files_are_found_after_moves_and_renames() {
 }
 
 #[test]
+fn the_par2_files_of_another_night_prove_no_repair() {
+    if !programs(&["par2", "tar"]) {
+        return;
+    }
+    for (then, expected) in [
+        ("", (3, "probably-repaired")),
+        ("rm other; touch -d tomorrow other*.par2", (3, "probably-repaired")),
+        ("mv other old; par2 create -q -s512 -c4 old; mv old old.1; cp whole old", (3, "probably-repaired")),
+        ("mv old tuesday; par2 create -q -s512 -c4 tuesday; mv tuesday old", (0, "repaired")),
+        ("par2 create -q -s512 -c1 old", (1, "salvaged")),
+        ("par2 create -q -s512 -c4 old", (0, "repaired")),
+    ] {
+        let folder = folder(&[]);
+        folder.write("same", &noise("same", 40 * 512));
+        folder.shell(&format!(
+            "echo monday > day; tar -cf other same day; par2 create -q -s512 -c4 other
+             echo tuesday > day; tar -cf old same day; cp old whole; {then}"
+        ));
+        // The only member in which the two nights differ is lost.
+        folder.shell("dd if=same of=old bs=512 seek=41 count=2 conv=notrunc status=none");
+        assert_eq!(status(&repair(&folder, "")), expected, "{then}");
+        assert_eq!(folder.read("new") == folder.read("whole"), expected.0 == 0, "{then}");
+    }
+}
+
+#[test]
 fn salvaging_continues_after_a_lost_volume() {
     if !programs(&["tar"]) {
         return;
