@@ -134,9 +134,11 @@ fn a_plan_backs_up_several_programs() {
                 [[command]]\nname = \"broken\"\nrun = \"sh -c 'echo Permission denied; exit 1'\"\n\n\
                 [[command]]\nname = \"www\"\npath = \"www\"\n";
     folder.shell("mkdir www; echo hello > www/index.html");
+    let plan = plan.replace("[common]", "[common]\nnotify = \"sh -c 'printenv VERITAR_SUMMARY > alert'\"");
     std::fs::write(folder.0.path().join("plan.toml"), plan).unwrap();
     let (code, text) = folder.veritar(&["backup", "all", "--plan", "plan.toml"]);
     assert!(code == 4 && text.contains("1 of 2 backups published; not run: command www"), "{text}");
+    folder.shell("grep 'broken.*; not run: command www' alert");
     let (code, text) = folder.veritar(&["backup", "all", "--plan", "plan.toml", "--keep-going"]);
     assert!(code == 4 && text.contains("2 of 3 backups published"), "{text}");
     let (_, text) = folder.veritar(&["status", "backups"]);

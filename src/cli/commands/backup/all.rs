@@ -17,7 +17,7 @@ use veritar_report::{TextOutput, TextWriter as _, styled_verdict, write_json_pre
 use veritar_rule::closest;
 
 use super::args::ProductCommand;
-use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd};
+use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd, not_run_phrase};
 use super::plan_errors::{PlanTable, invalid_keys};
 use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
@@ -50,6 +50,8 @@ A plan has the options of each backup, without their dashes:
   [common]
   to = \"/backups\"
   passphrase-file = \"/root/pass\"
+  keep-last = 14
+  notify = \"sh -c 'printenv VERITAR_SUMMARY | mail -s backup root'\"
   [[files]]
   path = \"/srv/shop\"
   [[command]]
@@ -134,13 +136,17 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     let mut results: Vec<BackupResult> = Vec::new();
     let (mut not_run, mut failures) = (Vec::new(), String::new());
     let mut exit = Exit::Pass;
-    for PlannedBackup { title, prepared, notifier: backup_notifier, .. } in backups {
+    let titles: Vec<String> = backups.iter().map(|backup| backup.title.clone()).collect();
+    for (index, PlannedBackup { title, prepared, notifier: backup_notifier, .. }) in backups.into_iter().enumerate() {
         if (exit != Exit::Pass && !args.keep_going) || signals.received().is_some() {
             not_run.push(title);
         } else {
             backup_notifier.start(&signals);
             let result = prepared.run(&signals, &[Arc::clone(&backup_notifier), Arc::clone(&notifier)]);
-            let end = RunEnd::of(&result, super::exit_code(&result, &signals));
+            let mut end = RunEnd::of(&result, super::exit_code(&result, &signals));
+            if end.exit != Exit::Pass && !args.keep_going {
+                end.add_skipped(&titles[index + 1..]);
+            }
             backup_notifier.finish(&end);
             exit = worse(exit, end.exit);
             if !result.is_success() {
@@ -366,7 +372,7 @@ fn text(
     let AllArgs { verbose, quiet, .. } = *args;
     let is_brief = width.is_some() && !verbose;
     let published = results.iter().filter(|result| result.is_success()).count();
-    let not_run = if not_run.is_empty() { String::new() } else { format!("; not run: {}", not_run.join(", ")) };
+    let not_run = not_run_phrase(not_run);
     let first_warning = results.iter().flat_map(|result| &result.receipt.new_warnings).next();
     let warning = match first_warning {
         Some(warning) if exit == Exit::Pass && !is_brief => format!("; new warning: {}", escaped_message(warning)),

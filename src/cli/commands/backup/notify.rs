@@ -97,6 +97,11 @@ pub(super) struct RunEnd {
     pub(super) json: Vec<u8>,
 }
 
+/// Returns the part of a verdict that names the skipped backups. It is empty if there are none.
+pub(super) fn not_run_phrase(titles: &[String]) -> String {
+    if titles.is_empty() { String::new() } else { format!("; not run: {}", titles.join(", ")) }
+}
+
 impl RunEnd {
     pub(super) fn of(result: &BackupResult, exit: Exit) -> Self {
         let mut text = Vec::new();
@@ -104,6 +109,12 @@ impl RunEnd {
         let _ = show::result_text(&mut text, result, false, None);
         let has_new_warnings = !result.receipt.new_warnings.is_empty();
         Self { exit, has_new_warnings, text, json: result.receipt.to_json() }
+    }
+
+    /// Adds to the first line that these backups of a plan are skipped because of this result.
+    pub(super) fn add_skipped(&mut self, titles: &[String]) {
+        let line_end = self.text.iter().position(|byte| *byte == b'\n').unwrap_or(self.text.len());
+        self.text.splice(line_end..line_end, not_run_phrase(titles).into_bytes());
     }
 
     /// Describes a run whose options were rejected.
