@@ -168,4 +168,7 @@ def mysql_cases(server):
         # mysqlpump puts the name of the database before each table.
         pump = "mysqlpump --databases shop > shop.sql"
         cases.append(Case("mysqlpump", ["shop", "views"], pump, Restores(["shop"]), database_exists))
+        # Its threads can write a trigger before the first `USE`.
+        without_use = "mysqlpump --databases shop | grep -av '^USE ' > shop.sql"
+        cases.append(Case("mysqlpump-without-use", ["shop"], without_use, Restores(["shop"]), database_exists))
     return cases

@@ -242,9 +242,14 @@ impl Builder {
         self.runs_definitions |= kind.is("event");
         let Some((key, rest)) = self.target(tokens) else { return };
         if kind.is("trigger")
-            && let Some((table, _)) = after_first(rest, "on").and_then(|tokens| self.target(tokens))
+            && let Some(tokens) = after_first(rest, "on")
         {
-            self.triggering.insert(table);
+            // The server looks for the table in the database of the trigger, whichever database is in use.
+            let (trigger_database, _) = key.clone();
+            let used_database = std::mem::replace(&mut self.database, trigger_database);
+            let table = self.target(tokens).map(|(table, _)| table);
+            self.database = used_database;
+            self.triggering.extend(table);
         }
         if !kind.is_any("table view") {
             return;
