@@ -505,8 +505,8 @@ codes! {
         "List the archive with the program that will restore it, and check that all members appear. Alternatively, create the archive again.";
     TAR_SECOND_ARCHIVE = "tar/second-archive", Error, Fail,
         "second archive after the end-of-archive marker",
-        "A second backup was appended to the file. tar programs stop at the first end-of-archive marker, so they restore only the older backup.",
-        "Split the file at the reported offset, and verify each part separately. The last part is the newest.";
+        "A second backup was appended to the file, or damage has left zeros that look like an end-of-archive marker. tar programs stop at the first marker, so they restore only the members before it.",
+        "Keep the file, and look at `veritar list --salvage`. If the same paths occur again, split a copy at the reported offset; the last part is the newest backup. Otherwise, get the files with `veritar extract --salvage`.";
     TAR_LEFTOVERS = "tar/leftovers", Info, Fail,
         "the last record repeats earlier bytes",
         "Old tar programs did not clear their buffer, so a copy of earlier bytes follows the end-of-archive marker. No member is lost.",
@@ -669,7 +669,7 @@ codes! {
         "Run the backup again and check its error output.";
     TAR_NO_FILES = "tar/no-files", Warning(Routine), Fail,
         "archive holds nothing to restore",
-        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. This finding can also be an error. For example, a tar that contains only empty directories fails, even with `--allow-unknown`. The same tar passes with a warning if you use `--rules none` to check only for damage.",
+        "The archive has members, but none of them contains usable data. Typically, a disk was not mounted, a path was wrong, or the name of a Docker volume was misspelled. A tar that contains only empty directories fails, even with `--allow-unknown`. The same tar passes with a warning if you use `--rules none` to check only for damage.",
         "Check what was backed up, and run the backup again.";
 
     // --- cpio ---

@@ -52,10 +52,9 @@ Examples:
 // Only this command reads the setting. It must not weaken the check of a backup that veritar is about to publish.
 #[command(mut_arg("allow_unknown", |flag| flag.env("VERITAR_ALLOW_UNKNOWN").hide_env(true)))]
 pub(crate) struct Verify {
-    /// Archives, or directories that contain archives
+    /// Archives, directories of archives, or `-` for standard input
     ///
-    /// Directories are searched recursively. `-` reads standard input. URLs such as s3://BUCKET/PREFIX/ are read from
-    /// an object store.
+    /// Directories are searched recursively. URLs such as s3://BUCKET/PREFIX/ are read from an object store.
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Fail if the newest backup is older than this

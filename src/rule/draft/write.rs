@@ -37,8 +37,8 @@ fn write_head(out: &mut String, info: &DraftInfo) {
          #\n\
          {summary}\n\
          #\n\
-         # Add an [[entry]] for any other file that a restore needs, and delete the\n\
-         # rules that you do not need. Then try the file on another backup:\n\
+         # Copy an [[entry]], with its `why`, for any other file that a restore needs.\n\
+         # Delete the rules that you do not need. Then try the file on another backup:\n\
          #   veritar verify --rules FILE ARCHIVE\n\
          # `veritar rules show template` explains every key.\n",
         info.source
@@ -62,7 +62,7 @@ fn write_detect(out: &mut String, patterns: &[String]) {
         return;
     }
     out.push_str(
-        "\n# `--rules auto` applies this file if any of these patterns matches a member.\n\
+        "\n# In a directory of `--rules-path`, this file applies if a member matches.\n\
          [detect]\nany = [\n",
     );
     for pattern in patterns {

@@ -38,6 +38,9 @@ Examples:
   # Repair an encrypted archive
   veritar repair backup.tar.gpg --to new.tar.gpg --passphrase-file passphrase
 
+  # To get the files instead of a new archive
+  veritar extract backup.tar.gz --to restored --salvage
+
 Exit codes: 0 if the repair is proved or there is no damage. 1 if members are
 unproved, damaged or missing. 2 for a usage error. 3 if the repair is only
 probable, a limit was reached or a passphrase is missing. 4 for an I/O error.";
