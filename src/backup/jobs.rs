@@ -89,8 +89,9 @@ impl JoinedSeries {
         if let Some(narrowed_at) = next.narrowed_at() {
             let is_separate = |last: &&Receipt| next.follows(last) && jobs.standing(last, next) == Standing::Separate;
             let has_wider_job = jobs.last_backups().iter().any(is_separate);
+            let acceptance = self.acceptance.as_ref().filter(|accepted| accepted.covers_scope(next));
             baseline.forget_absent_since(narrowed_at, |loss| {
-                has_wider_job || self.acceptance.as_ref().is_some_and(|accepted| accepted.covers_omission(loss))
+                has_wider_job || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
             });
         }
         baseline

@@ -417,7 +417,7 @@ impl<'a> WitnessConditions<'a> {
             let mut losses = last.protected_losses().filter(|loss| loss.is_always_protected());
             losses.any(|loss| loss.last.archive == old.archive || last.archive == old.archive)
         });
-        is_by_heir && (newer.covers(old) || (self.decisions.acceptance_of(old).is_some() && !guards_loss))
+        is_by_heir && (newer.covers(old) || (self.decisions.acceptance_of_scope(newer, old).is_some() && !guards_loss))
     }
 
     /// Returns whether `old` is the last backup of a joined series, and `newer` knows nothing about its contents.
@@ -440,7 +440,7 @@ impl<'a> WitnessConditions<'a> {
             last.is_none_or(|last| was_compared_with(last, old))
         };
         let is_accepted_omission = |loss: &&Loss| {
-            let acceptance = self.decisions.acceptance_of(old);
+            let acceptance = self.decisions.acceptance_of_scope(newer, old);
             loss.since.is_some_and(|since| newer.narrowed_at() == Some(since))
                 && acceptance.is_some_and(|acceptance| acceptance.covers_omission(loss))
         };

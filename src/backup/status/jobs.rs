@@ -56,7 +56,7 @@ impl JobStatus {
                 status.other_jobs.push(archive);
                 status.add_last_backup(last);
                 status.other_losses.extend(last.baseline.iter().flat_map(|baseline| baseline.reported()).cloned());
-            } else if !heir.covers(last) && decisions.acceptance_of(last).is_none() {
+            } else if !heir.covers(last) && decisions.acceptance_of_scope(heir, last).is_none() {
                 status.wider_archives.push(WiderArchive { archive, omissions: heir.describe_omissions(last) });
             }
         }

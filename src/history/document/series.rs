@@ -85,6 +85,9 @@ pub struct Acceptance {
     pub secret: String,
     /// The archives of other hosts, secrets or scopes that existed at that time, each with its creation time. The time
     /// distinguishes an archive from a later one with the same name.
+    ///
+    /// If a scope was accepted, the map also has the start of each job that existed, under the key `job/ID`. That is no
+    /// file name. Earlier releases would reject a separate field.
     pub archives: BTreeMap<String, Timestamp>,
 }
 
@@ -94,11 +97,21 @@ impl Acceptance {
         self.archives.get(&receipt.archive) == Some(&receipt.created)
     }
 
+    /// Whether the user has accepted what the job of `narrower` leaves out. A later job needs another acceptance.
+    pub fn covers_scope(&self, narrower: &Receipt) -> bool {
+        job_entry(narrower).is_some_and(|(key, started)| self.archives.get(&key) == Some(&started))
+    }
+
     /// Whether a loss that began with a narrower scope is accepted too. A database or a named path may have been lost
     /// by coincidence, and needs an acceptance of its own.
     pub fn covers_omission(&self, loss: &Loss) -> bool {
         !loss.is_always_protected() && self.archives.get(&loss.last.archive) == Some(&loss.last.time)
     }
+}
+
+/// Returns the entry of [`Acceptance::archives`] for the job of `receipt`.
+fn job_entry(receipt: &Receipt) -> Option<(String, Timestamp)> {
+    receipt.job.as_ref().map(|job| (format!("job/{}", job.id), job.started))
 }
 
 /// The key that sorts the backups of a series in the order of writing. The fields are compared from first to last.
@@ -166,11 +179,14 @@ impl SeriesDecisions {
             has_other_writer || !newest.secret_opens(receipt) || jobs.is_wider_than_heir(receipt)
         };
         let replaced = receipts.iter().filter(differs);
-        let acceptance = Acceptance {
+        let mut acceptance = Acceptance {
             host: newest.host().map(str::to_owned),
             secret: newest.secret_id().into_owned(),
             archives: replaced.map(|receipt| (receipt.archive.clone(), receipt.created)).collect(),
         };
+        if receipts.iter().any(|receipt| jobs.is_wider_than_heir(receipt)) {
+            acceptance.archives.extend(jobs.last_backups().iter().copied().filter_map(job_entry));
+        }
 
         let decision = self.series.entry(name).or_default();
         decision.machines = receipts.iter().filter_map(|receipt| Some(receipt.machine.as_ref()?.id.clone())).collect();
@@ -183,6 +199,11 @@ impl SeriesDecisions {
     pub fn acceptance_of(&self, receipt: &Receipt) -> Option<&Acceptance> {
         let acceptance = self.series.get(self.current_name(&receipt.family))?.accepted.as_ref()?;
         acceptance.covers(receipt).then_some(acceptance)
+    }
+
+    /// Returns the acceptance by which `narrower` may replace the archive of `wider`, if there is one.
+    pub fn acceptance_of_scope(&self, narrower: &Receipt, wider: &Receipt) -> Option<&Acceptance> {
+        self.acceptance_of(wider).filter(|acceptance| acceptance.covers_scope(narrower))
     }
 
     /// Returns the newest good backup in `series` that is from another machine than `receipt`, and that no acceptance

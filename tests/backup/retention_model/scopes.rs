@@ -228,6 +228,26 @@ fn an_ended_job_keeps_the_last_copy_that_its_heir_has_forgotten() {
 }
 
 #[test]
+fn an_acceptance_does_not_cover_a_later_change_of_the_scope() {
+    play(1_886_099_806_881_629, false).unwrap();
+}
+
+#[test]
+fn one_change_after_another_can_be_accepted() {
+    let mut without_keys = Job::new(true, 1);
+    without_keys.paths.remove("keys");
+    let mut site = Site::default();
+    site.back_up(&Job::new(false, 1), Acceptance::None).unwrap();
+    for job in [Job::new(true, 1), without_keys] {
+        site.back_up(&job, Acceptance::None).unwrap();
+        assert_eq!(site.directory.archives.len(), 2);
+        site.accept_series(std::slice::from_ref(&job));
+        site.back_up(&job, Acceptance::None).unwrap();
+        assert_eq!(site.directory.archives.len(), 1);
+    }
+}
+
+#[test]
 fn the_oracle_notices_receipts_without_scopes_and_named_paths() {
     assert!((0..20).any(|seed| play(seed, true).is_err()));
 }
