@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
-use veritar_envelope::Format;
+use veritar_envelope::{Format, Integrity};
 use veritar_history::{ChainLink, Facts};
 use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
@@ -19,7 +19,7 @@ use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
 use crate::facts::packaging;
-use crate::grading::{Grading, relevant_rule_findings};
+use crate::grading::{FaultOrigin, Grading, relevant_rule_findings};
 use crate::options::VerifyOptions;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
@@ -190,6 +190,7 @@ impl ReadArchive {
         // are computed first.
         let is_intact = self.read_outcome.is_complete()
             && self.read_outcome.all_findings().all(|finding| finding.severity < Severity::Error);
+        let origin = if is_intact { self.fault_origin() } else { FaultOrigin::Unknown };
         let about_archive = [
             self.unused_secret(verified, rules),
             self.file_name.as_ref().and_then(|name| wrong_suffix(name, &self.read_outcome.layers)),
@@ -211,14 +212,14 @@ impl ReadArchive {
                 .for_each(|finding| verified.purposes.excuse(finding, rules.newest_member));
         }
         if self.is_for_extraction {
-            findings.extend(relevant_rule_findings(rules));
+            findings.extend(relevant_rule_findings(rules, origin));
             return findings;
         }
         findings.append(&mut rules.findings);
         let has_members = self.read_outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {
             if is_intact && has_members {
-                offer_to_skip(&mut finding, self.read_outcome.is_directory);
+                offer_to_skip(&mut finding, origin);
             }
             findings.push(finding);
         }
@@ -228,6 +229,21 @@ impl ReadArchive {
         findings.extend(about_archive.into_iter().flatten());
         findings.append(&mut self.sidecar_findings);
         findings
+    }
+
+    /// Returns what can be claimed about faulty members, if the archive was read without errors.
+    fn fault_origin(&self) -> FaultOrigin {
+        let read = &self.read_outcome;
+        let has_checksum = read.records.has_matching_digest
+            || read.layers.iter().any(|layer| layer.integrity == Integrity::Verified)
+            || read.summary.is_some_and(|summary| summary.format == Format::Zip);
+        if read.is_directory {
+            FaultOrigin::File
+        } else if has_checksum {
+            FaultOrigin::BeforeArchiving
+        } else {
+            FaultOrigin::Unknown
+        }
     }
 
     /// Warns about SQLite databases without rows and without logs, unless a rule has already done so.
@@ -372,9 +388,9 @@ fn final_findings(
     findings
 }
 
-/// Replaces the advice of a finding about the content of one member. The new advice says that only this member is
-/// affected, and how to skip it with `--skip-content`.
-fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
+/// Replaces the advice of a finding about the content of one member. The new advice says where the problem comes
+/// from, and how to skip the member with `--skip-content`.
+fn offer_to_skip(finding: &mut Finding, origin: FaultOrigin) {
     let Some(path) = &finding.location.entry else { return };
     if finding.severity <= Severity::Info {
         return;
@@ -384,13 +400,22 @@ fn offer_to_skip(finding: &mut Finding, is_directory: bool) {
     // The pattern `a.sql` would match that name in every directory, whereas `./a.sql` matches only at the top level.
     // The prefix also keeps a name such as `-a.sql` from being parsed as an option.
     let pattern = shell_quoted(&format!("./{literal}"));
-    let situation = match is_directory {
-        true => "The problem affects only this file.",
-        false => "The outer archive is intact, so this member already had the problem when it was archived.",
-    };
     // A dump with a stray line can still be used.
     let is_lost = finding.code.on_error == code::OnError::Fail && finding.code != &code::SQL_MESSAGE;
-    let advice = if is_lost { "Replace it at its source." } else { finding.code.fix };
+    let (situation, replacement) = match origin {
+        FaultOrigin::BeforeArchiving => (
+            "The outer archive is intact, so this member already had the problem when it was archived.",
+            "Replace it at its source.",
+        ),
+        FaultOrigin::Unknown if is_lost => (
+            "No checksum shows that the outer archive is intact.",
+            "Check the member at its source. If it is good there, the archive is damaged; use another copy.",
+        ),
+        FaultOrigin::File | FaultOrigin::Unknown => {
+            ("The problem affects only this file.", "Replace it at its source.")
+        }
+    };
+    let advice = if is_lost { replacement } else { finding.code.fix };
     finding.fix = Some(format!(
         "{situation} {advice} If the problem does not matter, as with test data, use `--skip-content {pattern}`."
     ));

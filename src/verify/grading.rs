@@ -59,22 +59,37 @@ impl Grading {
     }
 }
 
+/// What is known about the origin of a problem in the content of a member.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FaultOrigin {
+    /// The member is a file in a directory.
+    File,
+    /// A checksum shows that the archive has not changed.
+    BeforeArchiving,
+    /// The archive itself may have been damaged.
+    Unknown,
+}
+
 /// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
-pub(crate) fn relevant_rule_findings(rules: &mut Evaluation) -> impl Iterator<Item = Finding> {
+pub(crate) fn relevant_rule_findings(rules: &mut Evaluation, origin: FaultOrigin) -> impl Iterator<Item = Finding> {
     // A missing end marker and trailing data can mean that members are lost, so these errors remain.
     let is_about_container = |finding: &Finding| finding.code == &code::RULE_TAR_POLICY;
     let (about_container, mut about_content): (Vec<_>, Vec<_>) = rules.findings.drain(..).partition(is_about_container);
     about_content.retain(|finding| !Area::of(finding.code).is_irrelevant_to_extraction());
     about_content.append(&mut rules.content_findings);
 
-    about_container.into_iter().chain(about_content.into_iter().map(|mut finding| {
+    about_container.into_iter().chain(about_content.into_iter().map(move |mut finding| {
         let is_damage = finding.code.on_error == OnError::Fail;
         let is_unread = !is_damage && Area::of(finding.code).is_unread_if_inconclusive();
         if finding.severity != Severity::Error || is_unread {
             return finding.with_severity(Severity::Info);
         }
         if is_damage && finding.code != &code::SQL_MESSAGE {
-            let fix = "This file already had the problem when it was archived. If you need it, try an earlier backup.";
+            let fix = if origin == FaultOrigin::BeforeArchiving {
+                "This file already had the problem when it was archived. If you need it, try an earlier backup."
+            } else {
+                "The damage may have happened inside the archive. Try another copy of it, or an earlier backup."
+            };
             finding.fix = Some(fix.to_owned());
         }
         finding.with_severity(Severity::Warning)

@@ -17,6 +17,7 @@ use veritar_envelope::{Decoding, Format, Integrity, SalvagedArchive, end_of_inta
 use super::duplicates::{Renaming, resolve_duplicates};
 use super::evidence::{ArchiveEvidence, TAR_RECORD_BYTES};
 use super::expected::{ExpectedMembers, ListCollector};
+use super::inner_checksums;
 use super::survey::{ListComparison, MemberFacts, Survey, TRAILING_DATA, is_trailing_text, walk_content};
 use crate::error::Error;
 use crate::options::ReadOptions;
@@ -144,6 +145,10 @@ pub fn assess_members(
         || has_moved_bytes(&outcome, &members)
         || outcome.all_findings().any(|finding| may_hide_members(finding, input));
     let is_damaged = archive.is_damaged() || has_damaged_structure || differs_from_lists;
+    // Such a member may have been damaged before it was archived, so it says nothing about the archive.
+    if matches!(summary.format, Format::Tar | Format::Cpio) {
+        inner_checksums::mark_damaged(&mut members, archive, options)?;
+    }
 
     let mut assessment = SalvageAssessment {
         members,

@@ -17,6 +17,7 @@ mod duplicates;
 mod evidence;
 mod expected;
 mod flipped_bit;
+mod inner_checksums;
 mod layers;
 mod new_tar;
 mod original;

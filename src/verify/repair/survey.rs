@@ -93,14 +93,18 @@ pub(super) fn walk_content<S: Sink>(
     options: &ReadOptions,
 ) -> Result<(ReadOutcome, Option<S>), Error> {
     let content = Archive::from_source("", Box::new(MemorySource::new(archive.content.bytes.clone())));
-    let options = ReadOptions {
+    Ok(walk(content, sink, &content_options(options), &mut KnownSecrets::default())?.settle().into_parts())
+}
+
+/// Returns the options for reading salvaged content, whose layers have already been decoded.
+pub(super) fn content_options(options: &ReadOptions) -> ReadOptions {
+    ReadOptions {
         salvage: true,
         archive_hashes: Default::default(),
         trust: Default::default(),
         progress: Default::default(),
         ..options.clone()
-    };
-    Ok(walk(content, sink, &options, &mut KnownSecrets::default())?.settle().into_parts())
+    }
 }
 
 /// Whether a finding is about text after the end of the archive, such as a log.

@@ -155,9 +155,31 @@ fn the_advice_for_a_damaged_member_works() {
     let report = &shell.lines("veritar verify --allow-unknown --format jsonl t.tar || true")[0];
     assert_eq!(report["content_checks"], serde_json::json!({ "checked": 1, "not_checked": 0 }));
     let advice = report["findings"][0]["help"].as_str().unwrap();
-    assert!(advice.contains("outer archive is intact"), "{advice}");
     let option = advice.split('`').nth(1).unwrap();
     shell.ok(&format!("veritar verify --allow-unknown {option} t.tar"));
+}
+
+const TAR_OF_TWO_LOGS: &str =
+    "mkdir t; seq 99999 | gzip > t/a.gz; cp t/a.gz t/b.gz; tar -cf t.tar t/a.gz t/b.gz; md5sum t.tar > original.md5";
+const BAD_SECTOR: &str = "dd if=/dev/zero of=t.tar bs=4096 seek=9 count=1 conv=notrunc status=none";
+
+#[test]
+fn the_source_of_a_member_is_only_blamed_if_a_checksum_covers_the_archive() {
+    let shell = Shell::new(&format!("{TAR_OF_TWO_LOGS}; rm original.md5; {BAD_SECTOR}; gzip -k t.tar"));
+    for (archive, has_checksum) in [("t.tar", false), ("t.tar.gz", true)] {
+        for command in ["verify --allow-unknown", "extract --to out"] {
+            let report = shell.ok(&format!("rm -rf out; veritar {command} {archive} 2>&1 || true"));
+            assert!(report.contains("t/a.gz"), "{report}");
+            assert_eq!(report.contains("already had the problem"), has_checksum, "{report}");
+        }
+    }
+}
+
+#[test]
+fn a_salvaged_file_that_fails_its_own_checksum_is_kept_apart() {
+    let shell = Shell::new(&format!("{TAR_OF_TWO_LOGS}; {BAD_SECTOR}"));
+    shell.fails("veritar extract t.tar --salvage --to out", 1, &[]);
+    shell.ok("gzip -t out/t/b.gz; test -f out/VERITAR-DAMAGED/t/a.gz; test ! -e out/t/a.gz");
 }
 
 #[test]
