@@ -361,7 +361,8 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(KeepReason::PossibleLoss);
         }
 
-        candidates.retain(|newer| is_narrowed(newer) || was_compared_with(self.with_losses(&newer.receipt), old));
+        // An accepted scope does not replace this comparison: a path that both jobs name may be empty in the newer one.
+        candidates.retain(|newer| was_compared_with(self.with_losses(&newer.receipt), old));
         candidates.retain(|newer| !self.is_unread(self.with_losses(&newer.receipt), old));
         if candidates.is_empty() {
             return WitnessSearch::NotFound(KeepReason::NotCompared);

@@ -140,7 +140,10 @@ impl Tracked {
     fn has_returned(&self, now: &Item) -> bool {
         let has_half =
             now.count.is_some() != self.item.count.is_some() || now.amount().saturating_mul(2) >= self.item.amount();
-        has_half && self.item.names.may_be_in(now.names)
+        // Otherwise, the marker of an empty mount point would keep the real files from being tracked.
+        let was_marker =
+            self.item.kind == ItemKind::Directory && self.item.bytes == 0 && self.item.amount() <= MAX_MARKER_FILES;
+        has_half && (self.item.names.may_be_in(now.names) || (was_marker && now.bytes > 0))
     }
 
     pub(super) fn is_severe(&self) -> bool {

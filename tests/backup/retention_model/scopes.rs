@@ -232,6 +232,19 @@ fn an_acceptance_does_not_cover_a_later_change_of_the_scope() {
     play(1_886_099_806_881_629, false).unwrap();
 }
 
+/// A path has data only while the wider job runs, and then an earlier, narrower job returns.
+#[test]
+fn an_accepted_job_replaces_only_archives_that_it_was_compared_with() {
+    play(1_886_100_628_965_600, false).unwrap();
+    play(1_886_101_317_881_180, false).unwrap();
+}
+
+/// An empty mount point is left out for a while, is named again when it has files, and is then emptied.
+#[test]
+fn the_files_that_replace_a_lost_marker_are_protected() {
+    play(1_886_101_271_740_941, false).unwrap();
+}
+
 #[test]
 fn one_change_after_another_can_be_accepted() {
     let mut without_keys = Job::new(true, 1);
