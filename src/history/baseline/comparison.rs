@@ -15,7 +15,7 @@ use super::ancestry::Ancestry;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
 use super::sealing::sealed;
-use super::tracked::{Absence, Tracked};
+use super::tracked::{Absence, Tracked, is_remainder};
 use crate::census::{Census, Item, ItemKind, Naming, Rank, ancestors};
 
 /// Retention keeps at most this many archives for lost tables and directories.
@@ -248,6 +248,7 @@ impl Baseline {
             self.since = backup.time;
         }
         let previous = std::mem::replace(&mut self.latest, backup);
+        self.keep_remainders(&previous, choices);
         self.find_absences(&stored, &previous, choices);
 
         let is_size_known = !census.is_incremental;
@@ -277,6 +278,19 @@ impl Baseline {
             joined.items.retain(|_, tracked| tracked.is_lost() || tracked.is_unconfirmed());
         }
         self.joined.retain(|joined| !joined.items.is_empty());
+    }
+
+    /// Accepting a loss does not give up the files that were still there, even if they vanish in the same night.
+    fn keep_remainders(&mut self, previous: &Sighting, choices: &ItemChoices) {
+        let mut items = std::mem::take(&mut self.items);
+        for (name, tracked) in &mut items {
+            if let Some(remainder) = tracked.remainder()
+                && self.is_accepted(name, tracked, previous, choices)
+            {
+                *tracked = remainder;
+            }
+        }
+        self.items = items;
     }
 
     fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
@@ -322,6 +336,7 @@ impl Baseline {
                 // A path that was left out for a while is expected again once it is named again.
                 absence.is_loss |= is_named && !absence.is_named && tracked.item.naming == Naming::Path;
                 absence.is_named = is_named;
+                absence.remainder = now.copied().filter(is_remainder);
                 absence.is_unreadable = census.is_unreadable(name) || (absence.is_unreadable && !is_absent);
                 tracked.item.is_minor |= moved == Some(Move::Possible);
             } else if census.is_incremental {

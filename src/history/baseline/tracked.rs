@@ -74,6 +74,14 @@ pub(super) struct Absence {
     /// Whether the user still names the path.
     #[serde(rename = "named", skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_named: bool,
+    /// What the latest backup has of a named directory, if that is more than the marker of a mount point.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) remainder: Option<Item>,
+}
+
+/// Whether `now` counts as an [`Absence::remainder`].
+pub(super) fn is_remainder(now: &Item) -> bool {
+    now.naming == Naming::Path && now.kind == ItemKind::Directory && now.amount() > MAX_MARKER_FILES && now.bytes > 0
 }
 
 fn is_zero(number: &u64) -> bool {
@@ -96,6 +104,12 @@ impl Tracked {
         self.rank = rank;
         self.streak = self.streak.saturating_add(1);
         self.last = None;
+    }
+
+    /// Returns the item that is left once its loss is accepted.
+    pub(super) fn remainder(&self) -> Option<Self> {
+        let item = self.absence.as_ref()?.remainder?;
+        Some(Self { item, rank: self.rank, streak: 1, ..Self::default() })
     }
 
     /// Treats a present item as if enough backups in a row had had it. A database is expected without that.

@@ -245,6 +245,12 @@ fn the_files_that_replace_a_lost_marker_are_protected() {
     play(1_886_101_271_740_941, false).unwrap();
 }
 
+/// A lost directory returns in part, and is emptied again in the night in which its first loss is accepted.
+#[test]
+fn an_accepted_loss_does_not_give_up_the_remaining_files() {
+    play(1_886_101_504_537_301, false).unwrap();
+}
+
 #[test]
 fn one_change_after_another_can_be_accepted() {
     let mut without_keys = Job::new(true, 1);
