@@ -11,7 +11,7 @@ program:
 - field: JSON has the same fields, with values of the same types
 - schema: documents that were valid are still valid
 - script: each function in `scripts.sh` has the same exit code, and prints JSON with the same fields
-- test: the version's own tests pass with today's program, apart from the wording of messages (see `wording.rs`)
+- test: the tests of the newest version pass with today's program, apart from the wording of messages (see `wording.rs`)
 
 Each difference is printed as one line. The check fails if a difference is not listed in the file `intended`, or if
 that file lists a difference that no longer exists.
@@ -24,7 +24,6 @@ import json
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
 import sys
@@ -41,11 +40,10 @@ TARGET = ROOT / "target"
 TODAY = TARGET / "debug/veritar"
 # The released versions do not have `object-store` by default.
 CARGO = ["--locked", "--features", "object-store"]
+TEST_PROGRAMS = ["audit", "backup", "cli", "formats", "probes"]
 # These modules of the released tests are not run. `schema` compares the program with the library of the same version,
-# `gallery` verifies this machine's files with that library, and the others only check text.
-NOT_RUN = {"docs", "gallery", "html", "schema"}
-# This test edits whichever name the results directory lists first, which can now be a subdirectory.
-NOT_RUN.add("unchanged_archives_are_not_read_again")
+# `gallery` verifies this machine's files with that library, and the others check text and files of the repository.
+NOT_RUN = {"gallery", "html", "project", "schema"}
 # Many tests spend their time waiting for other programs.
 TEST_THREADS = 3 * os.cpu_count()
 # The developer's own settings must not change the results.
@@ -53,8 +51,12 @@ ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.sta
 ENVIRONMENT["XDG_CONFIG_HOME"] = "/nonexistent"
 
 
+def is_newest(commit):
+    return commit == lines("commits")[-1]
+
+
 def build(commit):
-    """Builds a released version, and returns the directory with its source, its program and its patched tests."""
+    """Builds a released version, and returns the directory with its source, its program and any patched tests."""
     directory = TARGET / "released" / commit
     source, stamp = directory / "source", directory / "patch-version"
     if stamp.exists() and stamp.read_text() == wording.version():
@@ -62,18 +64,21 @@ def build(commit):
 
     stamp.unlink(missing_ok=True)
     extract(commit, source)
-    wording.patch(source / "tests/it")
+    tests = TEST_PROGRAMS if is_newest(commit) else []
+    if tests:
+        for crate_root in "support/lib.rs", *(f"{name}/main.rs" for name in tests):
+            wording.patch(source / "tests" / crate_root)
     remove_package_profiles(source / "Cargo.toml")
 
-    # The wrapper makes the tests start today's program. Because each version has its own wrapper, Cargo also gives its
-    # crate different file names, while all versions share the dependencies.
+    # With a wrapper of its own, the version's crates get other file names, while all versions share the dependencies.
     wrapper = directory / "rustc"
-    wrapper.write_text(f'#!/bin/sh\nCARGO_BIN_EXE_veritar={shlex.quote(str(TODAY))} exec "$@"\n')
+    wrapper.write_text('#!/bin/sh\nexec "$@"\n')
     wrapper.chmod(0o755)
     variables = {"RUSTC_WORKSPACE_WRAPPER": str(wrapper), "CARGO_PROFILE_DEV_DEBUG": "none", "CARGO_INCREMENTAL": "0"}
     environment = {**os.environ, **variables, "CARGO_BUILD_BUILD_DIR": str(TARGET)}
 
-    command = ["cargo", "test", "--no-run", "--test", "it", "--message-format", "json-render-diagnostics", *CARGO]
+    command = ["cargo", "build", "--bin", "veritar", "--message-format", "json-render-diagnostics", *CARGO]
+    command += [f"--test={name}" for name in tests]
     # Only intermediate files go to today's target directory, so the old program does not replace today's.
     command += ["--target-dir", directory / "target"]
     # Use today's profile, because Cargo only shares dependencies that are built with the same settings.
@@ -82,8 +87,8 @@ def build(commit):
 
     messages = map(json.loads, done.stdout.splitlines())
     built = {message["target"]["name"]: message["executable"] for message in messages if message.get("executable")}
-    for name, copy in ("veritar", "veritar"), ("it", "tests"):
-        shutil.copy(built[name], directory / copy)
+    for name in "veritar", *tests:
+        shutil.copy(built[name], directory / name)
     stamp.write_text(wording.version())
     return directory
 
@@ -310,34 +315,35 @@ def compare_scripts(directory):
         return [difference for differences in pool.map(compare, names) for difference in differences]
 
 
-def tests_of_program(directory):
+def tests_of_program(directory, program):
     """Returns the names of the version's tests that say something about today's program."""
-    listed = re.findall(r"^(\S+): test$", run(directory / "tests", "--list")[1], re.MULTILINE)
-    library_tests = selection.library_tests(directory / "source/tests/it")
+    listed = re.findall(r"^(\S+): test$", run(directory / program, "--list")[1], re.MULTILINE)
+    library_tests = selection.library_tests(directory / "source/tests" / program)
     return [name for name in listed if name not in library_tests and NOT_RUN.isdisjoint(name.split("::"))]
 
 
-def failed_tests(directory):
-    """Runs the version's tests with today's program, and returns each failed test with the line at which it fails."""
-    failures_log, forgiven_log = directory / "failures.log", directory / "forgiven.log"
+def failed_tests(directory, program):
+    """Runs one of the version's test programs with today's veritar, and returns each failed test with its line."""
+    failures_log, forgiven_log = directory / f"{program}-failures.log", directory / f"{program}-forgiven.log"
     forgiven_log.write_text("")
     environment = {name: value for name, value in os.environ.items() if name != "VERITAR_NIGHTLY"}
+    environment["CARGO_BIN_EXE_veritar"] = str(TODAY)
     environment["RELEASED_FORGIVEN_LOG"] = str(forgiven_log)
 
     def failures(*arguments):
-        output = run(directory / "tests", *arguments, cwd=directory / "source", env=environment)[1]
+        output = run(directory / program, *arguments, cwd=directory / "source", env=environment)[1]
         # The last run overwrites the log, so it has the output of exactly those tests that are reported.
         _, has_failures, details = output.partition("\nfailures:\n")
         failures_log.write_text(details if has_failures else "")
         summary = re.search(r"^test result: .*", output, re.MULTILINE)
         if not summary or " 0 passed; 0 failed" in summary[0]:
             sys.exit(f"{output}\nthe tests of {directory.name} did not run to their end")
-        print(directory.name, summary[0], flush=True)
+        print(directory.name, program, summary[0], flush=True)
         places = dict(re.findall(r"^---- (\S+) stdout ----\n(?:(?!---- ).*\n)*?.* panicked at (\S+):\d+:$", output, re.MULTILINE))
         listed = re.findall(r"^    (\S+)$", output.rpartition("\nfailures:\n")[2], re.MULTILINE) if "FAILED" in summary[0] else []
         return {name: places.get(name, "") for name in listed}
 
-    failed = failures("--exact", "--test-threads", str(TEST_THREADS), *tests_of_program(directory))
+    failed = failures("--exact", "--test-threads", str(TEST_THREADS), *tests_of_program(directory, program))
     if failed:
         # Repeat the failed tests one at a time, because some have time limits that a busy machine exceeds.
         failed = failures("--exact", "--test-threads", "1", *failed)
@@ -358,7 +364,9 @@ def compare(directory):
         yield from (f"schema {name} {change}" for change in refused_fields(types_allowed(old), types_allowed(new)))
     yield from compare_corpus(directory)
     yield from compare_scripts(directory)
-    yield from failed_tests(directory)
+    if is_newest(directory.name):
+        for program in TEST_PROGRAMS:
+            yield from failed_tests(directory, program)
 
 
 def lines(name):

@@ -49,6 +49,7 @@ PASSPHRASE, NEW_PASSPHRASE = (["--compress", "zstd", "--passphrase-file", name] 
 KEY, NEW_KEY = (
     ["--compress", "zstd", "--recipient", f"{name}.cert", "--secret-key", f"{name}.key"] for name in ("first", "second")
 )
+NARROWER = [*PLAIN, "--exclude", "uploads"]
 FILES = ["files", "data"]
 DUMP = ["command", "--name", "shop", "--", "cat", "shop.sql"]
 CHAIN = ["command", "--name", "data", "--", "tar", "-g", "snapshot", "-c", "data"]
@@ -72,6 +73,8 @@ JOBS = {
     "age": Job(AGE, [*PLAIN, "--secret-key", "identity"]),
     "new-key": Job(DUMP, KEY, loses=False, later=NEW_KEY),
     "new-passphrase-accepted": Job(DUMP, PASSPHRASE, loses=False, later=NEW_PASSPHRASE),
+    "narrower": Job(FILES, PLAIN, loses=False, later=NARROWER),
+    "narrower-accepted": Job(FILES, PLAIN, loses=False, later=NARROWER),
 }
 # A chain begins anew in these nights.
 FULL_NIGHTS = [1, 3]
@@ -170,9 +173,9 @@ def write(program, directory):
 
     held = f"{site.archives('files-held')[1]}=before the upgrade"
     require(site.veritar("series", "files-held", "--hold", held, night=NIGHTS + 1)[0], "the hold")
-    job = "new-passphrase-accepted"
-    series = site.receipt(job, site.archives(job)[-1])["family"]
-    require(site.veritar("series", job, "--accept", series, night=NIGHTS + 1)[0], "the acceptance")
+    for job in "new-passphrase-accepted", "narrower-accepted":
+        series = site.receipt(job, site.archives(job)[-1])["family"]
+        require(site.veritar("series", job, "--accept", series, night=NIGHTS + 1)[0], "the acceptance")
 
     shutil.rmtree(directory / "data")
     for name in "shop.sql", "snapshot":
@@ -228,15 +231,16 @@ def answers(program, stored):
 
     An answer is `None` if this machine does not allow the namespace that the question needs.
     """
-    questions = {f"{ask.__name__} {job}": (ask, job) for job in JOBS for ask in (status, prune, audit, backup)}
-    questions |= {f"{ask.__name__} rotated": (ask, "rotated") for ask in (remember, reuse)}
+    jobs = [job for job in JOBS if pathlib.Path(stored, job).exists()]
+    questions = {f"{ask.__name__} {job}": (ask, job) for job in jobs for ask in (status, prune, audit, backup)}
+    questions |= {f"{ask.__name__} rotated": (ask, "rotated") for ask in (remember, reuse, search)}
 
     def answer(ask, job):
         with tempfile.TemporaryDirectory() as directory:
             others = lambda parent, names: set(names) & (JOBS.keys() - {job}) if parent == str(stored) else ()
             shutil.copytree(stored, directory, ignore=others, dirs_exist_ok=True)
             site = Site(directory, program)
-            return None if ask in (backup, remember) and not site.can_enter() else ask(site, job)
+            return None if ask in (backup, remember, search) and not site.can_enter() else ask(site, job)
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         return dict(zip(questions, pool.map(lambda question: answer(*question), questions.values())))
@@ -327,6 +331,12 @@ def backup(site, job):
 def remember(site, job):
     """Audits with the stored results, which are the only evidence of the deleted archives."""
     return audited(*site.json("audit", job, "--results", "results", "--at", MORNING, inside=True))
+
+
+def search(site, job):
+    """Searches with the stored catalog. It is out of date for the copied archives, and must not change the answer."""
+    find = lambda name: site.veritar("find", name, job, "--results", "results", inside=True)[0]
+    return {"present file": find("news.txt"), "lost file": find("data/uploads/0.txt")}
 
 
 def reuse(site, job):

@@ -52,6 +52,15 @@ released_results() {
     veritar audit backups --results results --format json
 }
 
+# A file of the catalog is written again if its archive had to be read.
+released_catalog() {
+    released find --help | grep -q -e --results || return 0
+    _cluster
+    released find key.pem backups --results results > before || return
+    ls -i results/.catalog/* > files || return
+    veritar find key.pem backups --results results | cmp -s before - && ls -i results/.catalog/* | cmp -s files -
+}
+
 released_hold_and_acceptance() {
     released series --help | grep -q -e --hold || return 0
     (umask 077 && echo first > one && echo second > two)

@@ -21,6 +21,8 @@ TEST = re.compile(r"^#\[test\]\n(?:#.*\n)*fn (\w+)", re.MULTILINE)
 # A module is known by the last part of its path.
 Name = collections.namedtuple("Name", "module item")
 PROGRAM = Name("", "")
+# These helpers find files relative to the program, or recognise its path. Nearly every test uses them.
+ONLY_USE_THE_PATH = {Name("crate", "shared_files"), Name("support", "shared_files"), Name("programs", "resolve")}
 
 
 def words(text):
@@ -67,14 +69,24 @@ def references(modules, source):
         yield from ((user, name) for user in defined for name in used)
 
 
-def library_tests(directory):
-    """Returns the full names of the tests in `tests/it` that cannot start the program."""
-    users, tests = collections.defaultdict(set), {}
+def sources(directory):
+    """Yields the module path and the text of each file of a crate."""
     for path in directory.rglob("*.rs"):
-        modules = [part for part in path.relative_to(directory).with_suffix("").parts if part not in ("mod", "main")]
-        source = path.read_text()
-        for user, name in references(["crate", *modules], source):
-            users[name].add(user)
+        parts = path.relative_to(directory).with_suffix("").parts
+        yield [part for part in parts if part not in ("mod", "main", "lib")], path.read_text()
+
+
+def library_tests(directory):
+    """Returns the full names of the tests in the directory of a test program that cannot start veritar."""
+    users, tests = collections.defaultdict(set), {}
+    support = directory.with_name("support")
+    # The shared helpers call their own crate `crate`, and the tests call it `support`.
+    for crate, place in ("crate", directory), ("crate", support), ("support", support):
+        for modules, source in sources(place):
+            for user, name in references([crate, *modules], source):
+                if user not in ONLY_USE_THE_PATH:
+                    users[name].add(user)
+    for modules, source in sources(directory):
         for test in TEST.findall(source):
             tests["::".join([*modules, test])] = Name(modules[-1], test)
 

@@ -31,14 +31,15 @@ def version():
     return hashlib.sha256(pathlib.Path(__file__).read_bytes() + MODULE.read_bytes()).hexdigest()
 
 
-def patch(directory):
-    """Patches a freshly extracted `tests/it`."""
+def patch(crate_root):
+    """Patches the freshly extracted crate whose `main.rs` or `lib.rs` this is."""
+    directory = crate_root.parent
     (directory / MODULE.name).unlink(missing_ok=True)
     for path in directory.rglob("*.rs"):
         path.write_text(patch_assertions(path.read_text()))
 
-    main = directory / "main.rs"
-    main.write_text(main.read_text().replace("\nmod ", "\n#[macro_use] mod wording; mod ", 1))
+    declaration = "#[macro_use] #[allow(warnings)] mod wording; "
+    crate_root.write_text(re.sub(r"(?m)^(?=(pub )?mod )", declaration, crate_root.read_text(), count=1))
     (directory / MODULE.name).write_text(MODULE.read_text())
 
 
