@@ -856,11 +856,15 @@ codes! {
     RULES_OTHER_PRODUCT = "rules/other-product", Info, Inconclusive,
         "archive also looks like the backup of a second product, and fails that product's rules",
         "The archive must pass the rules of every product that veritar recognises in it. This protects against a disguise. Suppose that someone adds a file to a bad backup, and that this file is typical of another product with less strict rules. If veritar applied only that other product's rules, the bad backup might pass.",
-        "Review the errors that the second product's rules found. If the archive is a backup of only one product, choose that product's rule set with `--rules ID`.";
+        "Review the errors that the second product's rules found. If the second product is not a part of the first, you can check the first alone with `--rules ID`.";
     RULES_OTHER_ROOT = "rules/other-folder", Warning(Routine), Fail,
         "another directory in the archive is not a usable backup",
         "The archive contains the product's directory and a copy of it, such as `swarm` and `swarm.old`. The copy does not pass the rules. The verdict applies only to the directory that the product uses, which is `swarm` in this example.",
         "Restore only the directory that the product uses. If you need the copy, put it into an archive of its own, and verify that archive.";
+    RULES_NO_VERSION = "rules/no-version-fits", Error, Inconclusive,
+        "no rule set of the named product recognises the layout",
+        "A name such as `ucp` selects the rules for the version that wrote the archive. This archive looks like no known version, and the rules that all versions share cannot show that it is complete.",
+        "Run `veritar list` to see whether this is the right file. For a new version of the product, write a rule file that extends the named rule set.";
     RULES_IDLE = "rules/nothing-applied", Error, Inconclusive,
         "no rule of the rule set matched anything",
         "Every rule in the set is optional, and no rule matched a member of this archive. The rule set therefore checked nothing.",

@@ -49,6 +49,29 @@ pub fn is_known_product(product: &str) -> bool {
     BUILT_IN_FILES.iter().any(|(_, text)| text.contains(&line))
 }
 
+/// Derives the identifier of a user's rule set from a name. It is never that of a built-in rule set or product, which
+/// the user's set would replace.
+pub fn own_rule_set_id(name: &str) -> String {
+    const MAX_BYTES: usize = 64;
+    let mut id = String::new();
+    for character in name.to_ascii_lowercase().chars() {
+        if character.is_ascii_lowercase() || character.is_ascii_digit() {
+            id.push(character);
+        } else if character == '.' && id.ends_with(|last: char| last.is_ascii_digit()) {
+            id.push('.');
+        } else if !id.is_empty() && !id.ends_with(['-', '.']) {
+            id.push('-');
+        }
+    }
+    id.truncate(MAX_BYTES);
+
+    match id.trim_end_matches(['-', '.']) {
+        "" => "my-backup".to_owned(),
+        id if find_built_in(id).is_some() || is_known_product(id) => format!("my-{id}"),
+        id => id.to_owned(),
+    }
+}
+
 /// Looks up a built-in rule set by its identifier.
 pub fn find_built_in(id: &str) -> Option<&'static Arc<RuleSet>> {
     built_in_rules().iter().find(|set| set.id() == id)

@@ -23,7 +23,7 @@ use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation, Rule
 use crate::evaluator::{Claim, RuleEvaluator};
 use crate::extraction::{FindingGroup, FindingTopic};
 use crate::roots::{RootId, Roots};
-use crate::selection::{Applied, Selection, select};
+use crate::selection::{Applied, Selection, Selector};
 use crate::set::{FindingOverrides, RuleSet, RuleSeverity, expand};
 use crate::set_findings::{ArchiveContext, SetFindings};
 
@@ -34,8 +34,10 @@ impl RuleEvaluator {
 
         let archive = Location { depth: self.depth, offset: None, entry: None };
         let mut findings = CappedFindings::new(self.limits.findings_per_code);
-        let Selection { in_use, other_products, other_roots, finding } =
-            select(self.selection, &self.sets, &self.roots, &self.overlaps, &self.names, facts, &archive);
+        let Self { sets, roots, overlaps, names, .. } = &self;
+        let selector = Selector { sets, roots, overlaps, names, facts, archive: &archive };
+        let Selection { in_use, other_products, other_versions, other_roots, finding } =
+            selector.select(self.selection, self.named_count);
         // `select` returns a finding if rule sets competed, none matched, or a limit was reached. In each of these
         // cases, there is no single clear match.
         let is_only_match = self.selection != RuleSelection::Named && finding.is_none() && other_products.is_empty();
@@ -88,6 +90,10 @@ impl RuleEvaluator {
             applied.push((other.set, other.root));
             let primary = in_use.iter().find(|active| self.overlaps.contains(active.applied.set, other.set));
             conclusion.add_errors_of_other_product(other, primary, &mut findings);
+        }
+        for other in other_versions {
+            applied.push((other.set, other.root));
+            conclusion.add_errors_of_other_version(other, &mut findings);
         }
         for copy in other_roots {
             conclusion.add_summary_of_copy(copy, &mut findings);
@@ -227,6 +233,12 @@ impl Conclusion<'_> {
         let first_error = errors.iter().find(|error| error.severity == Severity::Error);
         findings.extend(first_error.map(|error| active.summary(&code::RULES_OTHER_PRODUCT, error, self.archive)));
         findings.extend(errors);
+    }
+
+    /// Adds the errors of the rule set that recognises a backup for which the user has named another one.
+    fn add_errors_of_other_version(&mut self, applied: Applied, findings: &mut CappedFindings) {
+        let Some(active) = self.activate(applied) else { return };
+        findings.extend(self.errors(&active, Scope::ArchiveAndRoot));
     }
 
     /// Returns the errors of a rule set, followed by a note for each code that has more errors than are listed.

@@ -8,7 +8,8 @@ pub enum RuleSelection {
     /// Selects the most specific set that recognises the layout. The highest `priority` wins, then the most matching
     /// `[detect]` patterns, then the first identifier in alphabetical order.
     Auto,
-    /// Applies all sets, because the user named them.
+    /// Applies all sets, because the user named them. A built-in set of common rules, such as `ucp`, selects among the
+    /// sets that extend it. For a built-in product, the errors that `Auto` finds in its backup are also reported.
     Named,
     /// Like `Auto`, but falls back to the last set if no other set recognises the archive.
     AutoOrLast,

@@ -106,6 +106,8 @@ pub(crate) struct EntryRule {
     pub(crate) may_be_sidecar: bool,
     /// The key `alone`: whether the members are separate backups, which other rule sets check.
     pub(crate) is_separate_backup: bool,
+    /// The key `with-content`: whether the rule ignores directories, symbolic links and empty files.
+    pub(crate) needs_content: bool,
 }
 
 impl EntryRule {
@@ -182,8 +184,9 @@ pub(crate) enum Relation {
     /// Everything that `from` refers to must be defined in `to`.
     ///
     /// Each reference has a role that says what it names, such as a `layer`. If all references with one role are
-    /// broken, the rule may misunderstand the format. Those references get the severity `unconfirmed`.
-    Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity> },
+    /// broken, the rule may misunderstand the format. Those references get the severity `unconfirmed`. They get
+    /// `other_format` only if the members of `to` show that misunderstanding, because they define nothing.
+    Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity>, other_format: Option<Severity> },
     /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
     /// `knows_leftovers` says whether the table has the key `leftover`, which selects `*.tmp` and `*.broken` logs.
     Raft { files: Vec<String>, knows_leftovers: bool },

@@ -78,6 +78,7 @@ mod kind;
 mod leading_bytes;
 mod lookalike;
 mod matcher;
+mod named;
 mod outline;
 mod overlaps;
 mod parse;
@@ -96,13 +97,14 @@ mod wildcard_set;
 
 pub use catalog::{
     ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_known_product,
-    single_file_rules,
+    own_rule_set_id, single_file_rules,
 };
 pub use directory::BackupDirectory;
 pub use draft::{Draft, DraftError, DraftInfo, DraftMode, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
 pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
 pub use evaluator::{Claims, ProbeRequest, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
+pub use named::candidate_rules;
 pub use parse::{parse_rules, parse_rules_with};
 pub use problem::{Problems, RuleErrors, RuleProblem};
 pub use set::RuleSet;

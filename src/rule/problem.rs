@@ -128,10 +128,6 @@ impl Problems {
         self.add(span, message.into(), None, ProblemKind::Missing);
     }
 
-    pub(crate) fn missing_with_help(&self, span: Range<usize>, message: impl Into<String>, help: impl Into<String>) {
-        self.add(span, message.into(), Some(help.into()), ProblemKind::Missing);
-    }
-
     /// Reports an invalid key or value.
     pub fn invalid(&self, span: &Range<usize>, message: impl Into<String>) {
         self.add(span.clone(), message.into(), None, ProblemKind::Invalid);

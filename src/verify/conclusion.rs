@@ -322,9 +322,10 @@ impl ReadArchive {
 }
 
 /// Returns the rule sets in `options` that turned out to apply to the archive.
-fn applied_rule_sets<'o>(evaluation: &Evaluation, options: &'o VerifyOptions) -> Vec<&'o RuleSet> {
-    let is_applied = |set: &&RuleSet| evaluation.rule_sets.iter().any(|applied| applied.id == set.id());
-    options.rules.iter().map(|set| &**set).filter(is_applied).collect()
+fn applied_rule_sets(evaluation: &Evaluation, options: &VerifyOptions) -> Vec<Arc<RuleSet>> {
+    let mut sets = options.candidate_rules();
+    sets.retain(|set| evaluation.rule_sets.iter().any(|applied| applied.id == set.id()));
+    sets
 }
 
 fn is_built_in_product(rule_set: &str) -> bool {

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use veritar_core::Limits;
 use veritar_envelope::TrustPolicy;
-use veritar_rule::{RuleSelection, RuleSet, built_in_rules};
+use veritar_rule::{RuleSelection, RuleSet, built_in_rules, candidate_rules};
 
 use crate::compare::members::PathFilter;
 use crate::digest::{ArchiveDigests, HashAlgorithms};
@@ -84,6 +84,14 @@ pub struct VerifyOptions {
     /// Selects the members whose content is checked. Databases, dumps and archives among them are checked even if no
     /// rule set describes them.
     pub judged_content: PathFilter,
+}
+
+impl VerifyOptions {
+    /// Returns all rule sets on which the verdict can depend.
+    #[doc(hidden)]
+    pub fn candidate_rules(&self) -> Vec<Arc<RuleSet>> {
+        candidate_rules(&self.rules, self.selection)
+    }
 }
 
 impl Default for VerifyOptions {

@@ -37,7 +37,7 @@ impl<'a> RelaxedChecks<'a> {
     pub(crate) fn finish(self, applied: &[AppliedRuleSet]) -> Vec<String> {
         let mut relaxed: Vec<String> = self.lowered().collect();
         let options = self.options;
-        for set in &options.rules {
+        for set in options.candidate_rules() {
             let Some(applied) = applied.iter().find(|applied| applied.id == set.id()) else { continue };
             let built_in = find_built_in(set.id());
             let is_unchanged_built_in = built_in.is_some_and(|built_in| built_in.text() == set.text());

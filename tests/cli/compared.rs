@@ -285,6 +285,17 @@ fn records_stand_beside_a_link_or_its_target() {
     assert_eq!((code, report["compared"].as_array().unwrap().len()), (1, 2));
 }
 
+/// `mkectl backup` prints an MD5.
+#[test]
+fn a_given_md5_is_compared_even_beside_a_sha256() {
+    let shell = support::shell::Shell::new("echo data > file; tar -cf a.tar file; sha256sum a.tar > a.tar.sha256");
+    let verify = |file: &str| {
+        shell.run(&format!("veritar verify a.tar --allow-unknown --digest md5:$(md5sum < {file} | cut -c1-32)")).0
+    };
+    assert_eq!(verify("a.tar"), 0);
+    assert_eq!(verify("file"), 1);
+}
+
 #[test]
 fn given_digests_and_checksums_are_required() {
     let folder = Folder::new();
@@ -332,7 +343,7 @@ fn given_digests_and_checksums_are_required() {
     let name = folder.archive.to_str().unwrap();
     for options in [
         &["--digest", "abc"][..],
-        &["--digest", "md5:d41d8cd98f00b204e9800998ecf8427e"],
+        &["--digest", "md5:d41d8cd98f00b204e9800998ecf842"],
         &["--digest", &good[..70]],
         &["--checksums", list],
         &["--checksums", "/nonexistent"],

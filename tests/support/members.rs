@@ -1,12 +1,21 @@
 //! Changes the members of a generated backup, and verifies the result.
 
+use veritar_rule::{RuleSelection, find_built_in};
 use veritar_testkit::products::{self, Member, pack};
-use veritar_verify::Outcome;
+use veritar_verify::{Archive, Outcome, VerifyOptions};
 
-use crate::{verify_source, whole};
+use crate::{options, secrets, verify_source, whole};
 
 pub fn verify(members: &[Member]) -> Outcome {
     verify_source("builtin", whole(&pack(members)), 1)
+}
+
+/// Verifies the members with a built-in rule set, as `--rules NAME` does.
+pub fn verify_as(members: &[Member], name: &str) -> Outcome {
+    let rules = vec![find_built_in(name).unwrap().clone()];
+    let options = VerifyOptions { rules, selection: RuleSelection::Named, ..options(1) };
+    let archive = Archive::from_source("builtin", whole(&pack(members)));
+    veritar_verify::verify(archive, &options, &mut secrets()).unwrap()
 }
 
 pub fn without(members: &mut Vec<Member>, part: &str) {

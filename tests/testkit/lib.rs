@@ -6,6 +6,7 @@
 
 pub mod bbolt;
 pub mod cases;
+pub mod cluster;
 pub mod compressed;
 pub mod damage;
 pub mod depth;

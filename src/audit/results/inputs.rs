@@ -102,7 +102,8 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
     };
 
     add_all("version", &[env!("CARGO_PKG_VERSION").as_bytes()]);
-    add_all("rules", &options.rules.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
+    let rule_sets = options.candidate_rules();
+    add_all("rules", &rule_sets.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
     add_all("options", &[encoding::verify_options(options).as_bytes()]);
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
     add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());

@@ -22,7 +22,7 @@ impl GivenRecords {
         let digest = digest.map(|digest| {
             Record::from_digest("--digest", digest).ok_or_else(|| {
                 CliError::Usage(format!(
-                    "--digest takes `sha256:` or `blake3:` followed by 64 hexadecimal digits, not {digest:?}"
+                    "--digest takes `sha256:` or `blake3:` followed by 64 hexadecimal digits, or `md5:` followed by 32, not {digest:?}"
                 ))
             })
         });

@@ -191,10 +191,14 @@ pub(crate) fn rules(
         Some(set) => Ok(Arc::clone(set)),
         None => rule_set(name, limits),
     };
+    let mut sets = built_in();
+    sets.retain(|set| !user_sets.iter().any(|user_set| user_set.id() == set.id()));
+    sets.extend(user_sets.iter().cloned());
+
     let is_auto = names.is_empty() || names.iter().any(|name| name == "auto");
     if !is_auto {
-        let named_sets = names.iter().map(find).collect::<Result<_, _>>()?;
-        return Ok((named_sets, RuleSelection::Named));
+        let named_sets = names.iter().map(|name| Ok(Arc::new(find(name)?.among(&sets))));
+        return Ok((named_sets.collect::<Result<_, CliError>>()?, RuleSelection::Named));
     }
 
     // A name in addition to `auto` is the fallback for archives that no rule set recognises.
@@ -209,9 +213,6 @@ pub(crate) fn rules(
         }
     };
 
-    let mut sets = built_in();
-    sets.retain(|set| !user_sets.iter().any(|user_set| user_set.id() == set.id()));
-    sets.extend(user_sets.iter().cloned());
     // `AutoOrLast` expects the fallback at the end of the list.
     sets.extend(fallback);
     Ok((sets, selection))
@@ -244,14 +245,32 @@ pub(crate) fn rule_set(name: &str, limits: &Limits) -> Result<Arc<RuleSet>, CliE
     }
     let path = Path::new(name);
     if !path.exists() {
-        let ids: Vec<&str> = built_in_rules().iter().map(|set| set.id()).collect();
-        let hint = match closest(name, &ids) {
-            Some(id) => format!("did you mean {id}?"),
-            None => "`veritar rules list` shows the rule sets".to_owned(),
-        };
+        let hint = hint_for_unknown_rules(name);
         return Err(CliError::Usage(format!("{} is neither a rule set nor a file; {hint}", escaped(name.as_bytes()))));
     }
     rule_file(path, limits).map(Arc::new)
+}
+
+/// Says which rule sets the user may have meant. The most similar version number would be the wrong one, so a name such
+/// as `ucp-3.8` gets a list of the product's sets.
+fn hint_for_unknown_rules(name: &str) -> String {
+    let word = name.split(|character: char| !character.is_ascii_alphabetic()).next().unwrap_or_default();
+    let is_file_name = name.ends_with(".toml") || name.contains('/');
+    let base = match word.to_ascii_lowercase().as_str() {
+        "ucp" | "mke" if !is_file_name => "ucp",
+        "dtr" | "msr" if !is_file_name => "dtr",
+        _ => {
+            let ids: Vec<&str> = built_in_rules().iter().map(|set| set.id()).collect();
+            return match closest(name, &ids) {
+                Some(id) => format!("did you mean {id}?"),
+                None => "`veritar rules list` shows the rule sets".to_owned(),
+            };
+        }
+    };
+
+    let sets = built_in_rules().iter().filter(|set| set.product() == base && set.is_detectable());
+    let versions: Vec<String> = sets.map(|set| format!("{} ({})", set.id(), set.title())).collect();
+    format!("`--rules {base}` selects the right one of {}; `veritar rules list` shows all", versions.join(", "))
 }
 
 /// Reads a rule file and its bases, which are the rule sets that it extends. A base whose name ends with `.toml` is a

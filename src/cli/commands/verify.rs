@@ -98,7 +98,7 @@ pub(crate) struct Verify {
     /// report is faster.
     #[arg(long, value_name = "FILE", help_heading = "Checks", hide_short_help = true)]
     pub(crate) previous: Option<PathBuf>,
-    /// Require this digest of the archive file: sha256:HEX or blake3:HEX
+    /// Require this digest of the archive file: sha256:HEX, blake3:HEX or md5:HEX
     #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     pub(crate) digest: Option<String>,
     /// Require that this checksum file lists the archive (repeatable)

@@ -6,7 +6,7 @@
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{DURATION_HELP, parse_duration};
 
-use super::{Checker, Explanation};
+use super::Checker;
 use crate::set::{FindingOverrides, MaxAge, MinEntries};
 use crate::table::{Spanned, TableReader, WordOrTable};
 
@@ -101,12 +101,29 @@ impl Checker<'_> {
         table.finish();
     }
 
+    /// Makes a missing end marker and trailing data errors, as they are without any rules. A file that states its
+    /// `product` has to ask for that itself, because released versions have read it that way.
+    pub(super) fn require_intact_end(&mut self) {
+        for key in ["end-marker", "trailing-data"] {
+            let policy = FindingOverrides { severity: Some(Severity::Error), ..FindingOverrides::default() };
+            self.set.archive.policies.insert(key, Some(policy));
+        }
+    }
+
     fn min_entries(&mut self, archive: &mut TableReader<'_>) {
+        if !archive.is_table("entries") {
+            if let Some(Spanned { value, span }) = archive.number("entries") {
+                let help = format!("write `entries.min = {value}`");
+                self.problems.invalid_with_help(&span, "`entries` must be a table, not a number", help);
+            }
+            return;
+        }
         let Some(mut entries) = archive.table("entries") else { return };
         entries.require("min");
         let min = entries.number("min");
         let when = self.conditions(&mut entries);
-        let overrides = self.overrides(&mut entries, Explanation::Required);
+        let unless = self.conditions_in(&mut entries, "unless");
+        let overrides = self.overrides(&mut entries);
         entries.finish();
 
         if let Some(min) = &min
@@ -114,7 +131,7 @@ impl Checker<'_> {
         {
             self.problems.invalid(&min.span, "a minimum of 0 checks nothing");
         }
-        self.set.archive.min_entries = min.map(|min| MinEntries { min: min.value, when, overrides });
+        self.set.archive.min_entries = min.map(|min| MinEntries { min: min.value, when, unless, overrides });
     }
 
     fn policies(&mut self, archive: &mut TableReader<'_>) {
@@ -187,7 +204,7 @@ impl Checker<'_> {
         if let Some(time) = &time {
             self.check_group(&time.value, &time.span);
         }
-        let overrides = self.optional_overrides(&mut table);
+        let overrides = self.overrides(&mut table);
         table.finish();
         Some(ArchiveLimit { limit: limit?, time: time.map(|time| time.value), overrides })
     }

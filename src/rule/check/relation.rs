@@ -34,7 +34,8 @@ impl Checker<'_> {
             "reference" => {
                 let [from, to] = ["from", "to"].map(|key| self.required_entries(kind, table, key));
                 let unconfirmed = table.string("unconfirmed").and_then(|word| self.severity(&word));
-                Relation::Reference { from, to, unconfirmed }
+                let other_format = table.string("other-format").and_then(|word| self.severity(&word));
+                Relation::Reference { from, to, unconfirmed, other_format }
             }
             "together" => {
                 table.require("of");

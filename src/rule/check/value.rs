@@ -28,7 +28,7 @@ pub(super) enum Quantity {
 
 impl Checker<'_> {
     /// Reads `severity`, `why` and `fix`.
-    pub(super) fn optional_overrides(&self, table: &mut TableReader<'_>) -> FindingOverrides {
+    pub(super) fn overrides(&self, table: &mut TableReader<'_>) -> FindingOverrides {
         let severity = table.string("severity").and_then(|word| self.severity(&word));
         FindingOverrides { severity, why: self.text(table, "why"), fix: self.text(table, "fix") }
     }
@@ -52,8 +52,12 @@ impl Checker<'_> {
 
     /// Reads `when`.
     pub(super) fn conditions(&self, table: &mut TableReader<'_>) -> Conditions {
+        self.conditions_in(table, "when")
+    }
+
+    pub(super) fn conditions_in(&self, table: &mut TableReader<'_>, key: &'static str) -> Conditions {
         let mut conditions = Vec::new();
-        for (group, text) in table.table("when").map(TableReader::into_strings).unwrap_or_default() {
+        for (group, text) in table.table(key).map(TableReader::into_strings).unwrap_or_default() {
             self.check_group(&group.value, &group.span);
             match Condition::parse(&group.value, &text.value) {
                 Ok(condition) => {
@@ -143,12 +147,23 @@ impl Checker<'_> {
 
     /// Reads the identifier of a rule, which must be unique in the file.
     pub(super) fn rule_id(&mut self, table: &mut TableReader<'_>) -> String {
-        table.require("id");
-        let Some(Spanned { value, span }) = table.string("id") else { return String::new() };
+        let Some(Spanned { value, span }) = table.string("id") else { return self.unused_rule_id() };
         if self.check_identifier(&value, &span, IdentifierKind::Rule) {
             self.check_unique(UniqueName::Rule(value.clone()), &span, format!("duplicate identifier `{value}`"));
         }
         value
+    }
+
+    /// Returns an identifier such as `rule-1` for a rule without one. It never replaces an inherited rule.
+    fn unused_rule_id(&mut self) -> String {
+        loop {
+            self.unnamed_rules = self.unnamed_rules.saturating_add(1);
+            let id = format!("rule-{}", self.unnamed_rules);
+            let is_inherited = self.set.base.as_ref().is_some_and(|base| base.rule_ids().any(|known| known == id));
+            if !is_inherited && !self.stated_ids.contains(&id) {
+                return id;
+            }
+        }
     }
 
     /// Returns whether an identifier is valid, and reports a problem if it is not.

@@ -15,7 +15,7 @@ mod receipt;
 use std::path::PathBuf;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, decode_text, from_hex, hex};
+use veritar_core::{ChecksumAlgorithm, Finding, Location, decode_text, from_hex, hex};
 use veritar_envelope::{DetachedSignatures, SignatureResult};
 use veritar_io::ChecksumAlgorithms;
 
@@ -92,16 +92,22 @@ pub struct Comparison {
 }
 
 impl Record {
-    /// Parses a digest in the form `sha256:HEX` or `blake3:HEX`. Returns `None` for any other text.
+    /// Parses a digest in the form `sha256:HEX`, `blake3:HEX` or `md5:HEX`. Returns `None` for any other text.
     pub fn from_digest(origin: &str, typed: &str) -> Option<Self> {
         let (algorithm, digits) = typed.split_once(':')?;
-        let digest = from_hex(digits.as_bytes())?;
-        let digest = match algorithm {
-            "sha256" => RecordedDigest { sha256: Some(digest), ..RecordedDigest::default() },
-            "blake3" => RecordedDigest { blake3: Some(digest), ..RecordedDigest::default() },
+        let digits = digits.as_bytes();
+        let unknown = RecordedDigest::default();
+        let content = match algorithm {
+            "sha256" => RecordContent::Digests(vec![RecordedDigest { sha256: Some(from_hex(digits)?), ..unknown }]),
+            "blake3" => RecordContent::Digests(vec![RecordedDigest { blake3: Some(from_hex(digits)?), ..unknown }]),
+            "md5" => RecordContent::OtherChecksums(OtherChecksums {
+                algorithm: ChecksumAlgorithm::Md5,
+                digests: vec![from_hex::<16>(digits)?.to_vec()],
+                has_other_name: false,
+            }),
             _ => return None,
         };
-        Some(Self { is_required: true, ..Self::new(origin, RecordContent::Digests(vec![digest])) })
+        Some(Self { is_required: true, ..Self::new(origin, content) })
     }
 
     /// Looks up an archive in a checksum file. `paths` are the absolute paths of the archive. If there are none, as for

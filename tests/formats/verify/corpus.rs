@@ -188,7 +188,7 @@ fn corpus_matches_the_generator() {
     let write = std::env::var_os("VERITAR_WRITE_CORPUS").is_some();
     let kept: BTreeSet<String> = archives_on_disk("kept");
     let generated = cases::all();
-    for (name, bytes) in &generated {
+    for (name, bytes) in generated.iter().chain(&veritar_testkit::cluster::all()) {
         let path = corpus().join(name);
         if write {
             std::fs::write(&path, bytes).unwrap();

@@ -148,6 +148,16 @@ fn dtr() -> Vec<Member> {
         ("manifests", 2),
         ("tags", 2),
         ("namespace_team_access", 0),
+        ("blob_links", 0),
+        ("tuf_files", 0),
+        ("private_keys", 0),
+        ("helm_charts", 0),
+        ("webhooks", 0),
+        ("repository_team_access", 0),
+        ("promotion_policies", 0),
+        ("pruning_policies", 0),
+        ("poll_mirroring_policies", 0),
+        ("push_mirroring_policies", 0),
         ("properties", 53),
         ("repositories", 1),
         ("crons", 3),
@@ -381,7 +391,6 @@ fn all_problems_are_reported_at_once() {
             ),
             (16, 8, "unknown kind `flie`", Some("did you mean `file`?")),
             (17, 26, "the maximum 3 is below the minimum 5", None),
-            (20, 1, "a rule that can fail an archive needs `why`", Some("or set `severity = \"warning\"`")),
             (21, 6, "duplicate identifier `key`, first used in line 13", None),
             (26, 8, "invalid regular expression: unclosed group", None),
         ]
@@ -404,7 +413,7 @@ fn problems_are_rendered_with_line_and_caret() {
     assert!(!rendered.contains('\u{1b}'));
     let styled = errors(TEN_MISTAKES).styled();
     assert!(styled.contains("\u{1b}["), "{styled}");
-    assert_eq!(rendered.matches("error:").count(), 11);
+    assert_eq!(rendered.matches("error:").count(), 10);
 }
 
 /// A valid file, to add mistakes to.
@@ -456,19 +465,11 @@ fn each_mistake_is_reported_at_its_position() {
         ("[[entry]]\nid = \"none\"\npath = []\nwhy = \"x\"", 10, 1, "`path` has no pattern"),
         ("[[entry]]\nid = \"two\"\npath = [\"a\", \"a\"]\nwhy = \"x\"", 12, 14, "duplicate pattern `a`"),
         (
-            "[[entry]]\nid = \"dot\"\npath = \"./a/\"\nwhy = \"x\"",
-            12,
-            8,
-            "invalid pattern: a pattern must not start with `./` or `/`, or end with a slash",
-        ),
-        (
             "[[entry]]\nid = \"open\"\npath = \"a{b\"\nwhy = \"x\"",
             12,
             8,
             "invalid pattern: unclosed alternate group; missing '}' (maybe escape '{' with '[{]'?)",
         ),
-        ("[[entry]]\npath = \"a\"\nwhy = \"x\"", 10, 1, "[[entry]] has no `id`"),
-        ("[[forbidden]]\nid = \"no\"\npath = \"a\"", 10, 1, "a rule that can fail an archive needs `why`"),
         ("[[capture]]\nid = \"c\"\npath = 'v([0-9]+)'", 12, 8, "the regular expression has no named group"),
         ("[[capture]]\nid = \"c\"", 10, 1, "[[capture]] needs `path`, `file-name` or `fact`"),
         (
@@ -498,7 +499,6 @@ fn each_mistake_is_reported_at_its_position() {
         ),
         ("[detect]\nall = [\"a\"]\nnone = [\"a\"]", 12, 9, "the pattern `a` is in `none` and also in `all` or `any`"),
         ("[archive]\nentries.max = 5\nentries.min = 1\nentries.why = \"x\"", 11, 9, "entries has no key `max`"),
-        ("[archive]\nentries.min = 5", 11, 1, "a rule that can fail an archive needs `why`"),
         ("[archive]\nunique = 1", 11, 10, "`unique` must be a word or a table, not 1"),
         ("[archive]\nmax-age = \"1 day\"", 11, 11, "invalid duration `1 day`"),
         (
@@ -518,19 +518,10 @@ fn each_mistake_is_reported_at_its_position() {
 }
 
 #[test]
-fn missing_top_level_keys_are_reported() {
+fn an_empty_file_is_refused() {
     let errors = errors("");
     let found: Vec<&str> = errors.problems().iter().map(|problem| problem.message.as_str()).collect();
-    assert_eq!(
-        found,
-        [
-            "the rule file has no `schema`",
-            "the rule file has no `id`",
-            "the rule file has no `title`",
-            "the rule file has no `product`",
-            "the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or archive.entries",
-        ]
-    );
+    assert_eq!(found, ["the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or archive.entries",]);
     assert!(errors.to_string().contains("own.toml:1:1"));
 }
 
@@ -607,7 +598,10 @@ fn captures_find_version_replica_and_time() {
     let of = |members: &[Member]| auto(members).rule_sets[0].captures.clone();
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let images_known = pair("image_table", "manifests");
-    assert_eq!(of(&dtr()), [images_known.clone(), pair("version", "2.9.4"), pair("mode", "online")]);
+    assert_eq!(
+        of(&dtr()),
+        [images_known.clone(), pair("tag_table", "tags"), pair("version", "2.9.4"), pair("mode", "online")]
+    );
     let storage = pair("storage", "dtr-registry-1a2b3c4d5e6f/_data/docker");
     assert_eq!(of(&images()), [pair("replica", "1a2b3c4d5e6f"), storage, pair("above", "")]);
     let node = pair("node", "a1b2c3d4e5f6g7h8i9j0k1l2m");
@@ -616,7 +610,7 @@ fn captures_find_version_replica_and_time() {
         .into_iter()
         .map(|member| file(String::from_utf8(member.path).unwrap().replace("v2.9.4-online", "v2.7.3"), 1))
         .collect();
-    assert_eq!(of(&plain), [images_known, pair("version", "2.7.3")]);
+    assert_eq!(of(&plain), [images_known, pair("tag_table", "tags"), pair("version", "2.7.3")]);
 }
 
 #[test]
@@ -715,10 +709,10 @@ fn ucp_2_has_its_own_checks() {
 }
 
 #[test]
-fn volumes_with_kubernetes_dumps_are_ucp_3_0_without_a_minimum() {
+fn volumes_with_kubernetes_dumps_are_ucp_3_0_even_with_fewer_than_100_members() {
     let mut members = ucp_2();
     members.push(file("ucp-kubelet.json", 9_000));
-    members.truncate(60);
+    members.truncate(95);
     members.push(file("ucp-kube-proxy.json", 9_000));
     let evaluation = auto(&members);
     assert_eq!(selected_id(&evaluation), "ucp-3.0");

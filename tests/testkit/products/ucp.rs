@@ -8,7 +8,7 @@ type Volume = (&'static str, &'static [(&'static str, &'static [u8])]);
 
 const NODE: &str = "k3xq0v9p2m7c5w8t1z6r4y0b3";
 const TASK: &str = "a7d1f5h9j3l6n0q4s8u2w6y1c";
-const INSTANCE: &str = "dq1o7bmxkq8xbb5o6e7e0e3tz";
+pub(crate) const INSTANCE: &str = "dq1o7bmxkq8xbb5o6e7e0e3tz";
 
 /// The containers of a manager with Kubernetes whose inspect dumps are in the backup, in their order.
 const SERVICES: [&str; 12] = [

@@ -145,7 +145,7 @@ pub(crate) struct ExtractArgs {
     /// rule/archive-form=warning` accepts a tar without an end marker. You cannot lower an error about damage.
     #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Trust", hide_short_help = true)]
     severity: Vec<String>,
-    /// Require this digest of the archive file: sha256:HEX or blake3:HEX
+    /// Require this digest of the archive file: sha256:HEX, blake3:HEX or md5:HEX
     #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     digest: Option<String>,
     /// Require that this checksum file lists the archive (repeatable)

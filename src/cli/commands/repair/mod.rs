@@ -68,7 +68,7 @@ pub(crate) struct RepairArgs {
     to: PathBuf,
     /// Digest of the archive before it was damaged
     ///
-    /// Write it as sha256:HEX or blake3:HEX. If the new file has this digest, that proves that the repair is correct.
+    /// Write it as sha256:HEX, blake3:HEX or md5:HEX. If the new file has this digest, the repair is proved.
     /// Without this option, veritar looks for a digest in the checksum files and the receipt next to the archive.
     #[arg(long, value_name = "ALGORITHM:HEX")]
     digest: Option<String>,

@@ -14,7 +14,7 @@ use veritar_io::{ArchivePath, Chunk, touch_pages, zeros};
 use veritar_probe::{DigestScope, ProbeInput, ProbeRunner};
 use veritar_rule::{
     Draft, DraftError, DraftInfo, DraftMode, EndMarker, ExtractionCheck, FindingGroup, FindingTopic, Proposal,
-    RuleEvaluator, RuleSelection, built_in_rules, expected_minimum, find_built_in,
+    RuleEvaluator, RuleSelection, built_in_rules, expected_minimum, find_built_in, own_rule_set_id,
 };
 use veritar_verify::{ArchiveReader, DigestHasher, HashAlgorithms, Progress, ReadOptions};
 
@@ -243,7 +243,7 @@ fn draft_info(args: &RulesInit, paths: &[ArchivePath]) -> Result<DraftInfo, CliE
             check_id(id)?;
             id.clone()
         }
-        None => identifier(&without_date(common_stem(&names))),
+        None => own_rule_set_id(&without_date(common_stem(&names))),
     };
     for (option, given) in [("--title", &args.title), ("--product", &args.product)] {
         if given.as_ref().is_some_and(|text| text.trim().is_empty()) {
@@ -326,27 +326,6 @@ fn without_date(stem: &str) -> String {
 /// Removes the extensions of archives, compression and encryption from a file name.
 fn stem(name: &str) -> &str {
     without_suffixes(name, |role| role.is_archive() || role.is_layer() || role == SuffixRole::BackupOrSpareCopy)
-}
-
-/// Turns a file name into a valid ID that differs from those of the built-in rule sets.
-fn identifier(stem: &str) -> String {
-    let mut id = String::new();
-    for character in stem.chars().map(|character| character.to_ascii_lowercase()) {
-        if character.is_ascii_lowercase() || character.is_ascii_digit() {
-            id.push(character);
-        } else if character == '.' && id.ends_with(|last: char| last.is_ascii_digit()) {
-            id.push('.');
-        } else if !id.is_empty() && !id.ends_with(['-', '.']) {
-            id.push('-');
-        }
-    }
-    id.truncate(ID_BYTES);
-    let id = id.trim_end_matches(['-', '.']);
-    if id.is_empty() || find_built_in(id).is_some() {
-        format!("my-{}", if id.is_empty() { "backup" } else { id })
-    } else {
-        id.to_owned()
-    }
 }
 
 /// Passes members and the results of their probes to the draft. A probe checks the content of a member in one format,

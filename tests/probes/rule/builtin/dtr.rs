@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use support::members::verify;
+use support::members::{add, rename, verify, verify_as};
 use veritar_testkit::products::{Member, dtr};
 use veritar_verify::Verdict;
 
@@ -72,6 +72,33 @@ fn missing_rows_fail() {
         assert_eq!(codes(&members), [""; 0]);
         change(&mut members);
         assert_eq!(verify(&members).verdict, Verdict::Fail, "{name}: {:?}", codes(&members));
+    }
+}
+
+#[test]
+fn the_listing_in_the_manual_passes_with_a_warning() {
+    let mut members = Vec::new();
+    for path in ["", "rethink/", "rethink/properties/", "rethink/properties/0"] {
+        add(&mut members, &format!("dtr-backup-v2.7.5/{path}"), br#"{"key":"a"}"#);
+    }
+    assert_eq!(verify(&members).verdict, Verdict::Pass);
+    assert_eq!(verify_as(&members, "dtr").verdict, Verdict::Pass);
+    assert!(codes(&members).contains(&"rule/missing"));
+}
+
+/// No listing of MSR 3 is known, and none of MSR 2.9 with images.
+#[test]
+fn a_wrong_guess_about_the_layout_only_warns() {
+    let mut with_databases = dtr::plain_root("3.1.5");
+    rename(&mut with_databases, "/rethink/", "/rethink/dtr2/");
+    let mut with_other_columns = dtr::full();
+    for content in with_other_columns.iter_mut().filter_map(|member| member.content.as_mut()) {
+        *content = String::from_utf8_lossy(content).replace("sha256sum", "checksum").into_bytes();
+    }
+
+    for members in [with_databases, with_other_columns] {
+        assert_eq!(verify(&members).verdict, Verdict::Pass, "{:?}", codes(&members));
+        assert_ne!(codes(&members), [""; 0]);
     }
 }
 

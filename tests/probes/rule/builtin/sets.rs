@@ -215,11 +215,18 @@ const CASES: &[Case] = &[
     case(VOLUMES, "node-certs", "rule/missing", |members| without(members, "/ucp-node-certs/")),
     case(VOLUMES, "kv-store", "rule/missing", |members| without(members, "/ucp-kv/")),
     case(VOLUMES, "auth-store", "rule/missing", |members| without(members, "/ucp-auth-store-data/")),
+    case(VOLUMES, "controller-client-certs", "rule/missing", |members| {
+        without(members, "/ucp-controller-client-certs/")
+    }),
+    case(VOLUMES, "kv-certs", "rule/missing", |members| without(members, "/ucp-kv-certs/")),
+    case(VOLUMES, "auth-store-certs", "rule/missing", |members| without(members, "/ucp-auth-store-certs/")),
+    case(VOLUMES, "auth-api-certs", "rule/missing", |members| without(members, "/ucp-auth-api-certs/")),
+    case(VOLUMES, "auth-worker-certs", "rule/missing", |members| without(members, "/ucp-auth-worker-certs/")),
     case(&["ucp-1.1"], "client-root-ca-files", "rule/missing", |members| {
         without(members, "client-root-ca/config.json")
     }),
     case(&["ucp-2.1"], "node-key", "rule/missing", |members| without(members, "ucp-node-certs/key.pem")),
-    case(&["ucp-3.2"], "controller-key", "rule/missing", |members| without(members, "server-certs/key.pem")),
+    case(UCP, "controller-key", "rule/missing", |members| without(members, "server-certs/key.pem")),
     case(&["ucp-3.2"], "controller-certificate", "rule/missing", |members| without(members, "server-certs/cert.pem")),
     case(&["ucp-3.2"], "controller-ca", "rule/missing", |members| without(members, "server-certs/ca.pem")),
     case(&["ucp-3.2"], "controller-client-ca", "rule/kind", |members| {
@@ -276,7 +283,10 @@ const CASES: &[Case] = &[
     case(&["ucp-3.2"], "auth-store", "gzip/truncated", |members| {
         each(members, "auth-store.tar.gz", |member| member.content.as_mut().unwrap().truncate(100));
     }),
-    case(&["ucp-3.2"], "volumes-never-came", "rule/forbidden", |members| edit(members, ".json", "3.4.5", "3.0.2")),
+    case(&["ucp-3.2"], "volumes-never-came", "rule/forbidden", |members| {
+        edit(members, ".json", "3.4.5", "3.0.2");
+        without(members, "/ucp-backup/");
+    }),
     // DTR and MSR.
     case(ROWS, "row-content", "json/malformed", |members| put(members, "rethink/properties/1", b"{")),
     case(ROWS, "row-content", "json/empty", |members| put(members, "rethink/properties/1", b"null")),
@@ -323,6 +333,22 @@ const CASES: &[Case] = &[
     case(&["dtr-2.2"], "restore-erases-tags", "rule/forbidden", |members| rename(members, "2.5.3", "2.6.0")),
     case(&["dtr-2.2"], "restore-erases-tags", "rule/forbidden", |members| rename(members, "2.5.3", "2.6.3")),
     case(&["dtr-2.9"], "tables", "rule/missing", |members| without(members, "rethink/crons/")),
+    case(TABLES, "repositories-of-tags", "rule/missing", |members| without(members, "rethink/repositories/")),
+    case(TABLES, "repositories-of-manifests", "rule/missing", |members| {
+        without(members, "rethink/repositories/");
+        without(members, "rethink/tags/");
+    }),
+    case(TABLES, "manifests-of-tags", "rule/missing", |members| without(members, "rethink/manifests/")),
+    case(&["dtr-2.9"], "tables-of-images", "rule/missing", |members| without(members, "rethink/blob_links/")),
+    case(&["msr-3"], "content", "rule/missing", |members| members.retain(|member| member.content.is_none())),
+    case(&["msr-4"], "dump-for-hollow-directory", "rule/missing", |members| without(members, "xact")),
+    case(&["docker-save"], "any-list", "rule/missing", |members| {
+        without(members, "manifest.json");
+        without(members, "repositories");
+    }),
+    case(&["k3s*"], "token-of-whole-directory", "rule/missing", |members| without(members, "/token")),
+    case(&["k3s*"], "content", "rule/missing", |members| put(members, "", b"")),
+    case(&["mydumper"], "databases", "rule/missing", |members| without(members, "-schema-create")),
     // Image content.
     case(IMAGES, "blobs", "rule/missing", |members| without(members, "/data")),
     case(&["dtr-images-id"], "blob-content", "rule/size", |members| put(members, "/data", b"")),
@@ -915,15 +941,21 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (&["swarm"], "raft-leftover"),
     (&["dtr-2.2", "dtr-2.10"], "blob-table"),
     (TABLES, "image-table"),
+    (TABLES, "tag-table"),
+    (&["msr-3"], "row-layout"),
+    (&["msr-4"], "database-transactions"),
     (UCP, "kv-layout"),
     (&["k3s"], "etcd"),
+    (&["k3s*"], "certificates"),
+    // An archive without SQL is not recognised; `incomplete.rs` names the rule set.
+    (&["mydumper"], "content"),
     (&["velero", "msr-4-velero"], "phase"),
     (&["velero", "msr-4-velero"], "logs"),
     (&["sqlite"], "log"),
     // Only one member has these facts, so they cannot conflict.
     (&["ucp*"], "ucp-port"),
     (&["ucp*"], "ucp-image"),
-    (&["etcd-snapshot", "k0s"], "file-name"),
+    (&["etcd-snapshot", "gitlab", "k0s"], "file-name"),
     (&["gitlab", "home-assistant", "home-assistant-partial"], "version"),
     (&["gitlab"], "skipped"),
     (&["gitlab"], "installation"),

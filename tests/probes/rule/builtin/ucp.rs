@@ -112,6 +112,46 @@ fn parts_of_other_clusters_are_reported() {
     assert_eq!(codes(&members), [""; 0]);
 }
 
+#[test]
+fn a_store_without_data_fails() {
+    for good in [ucp::ucp_1_1, ucp::ucp_2_0, products::ucp_2_2, ucp::ucp_3_1] {
+        for store in ["./ucp-kv/", "./ucp-auth-store-data/"] {
+            let mut members = good();
+            for member in members.iter_mut().filter(|member| member.name.starts_with(store)) {
+                member.content.iter_mut().for_each(Vec::clear);
+            }
+            add(&mut members, &format!("{store}member/"), b"");
+            assert_eq!(verify(&members).verdict, Verdict::Fail, "{store}");
+        }
+    }
+}
+
+#[test]
+fn fewer_than_27_members_need_a_complete_cluster_without_kubernetes() {
+    let mut complete = products::mke();
+    without(&mut complete, "/ucp-kube");
+    assert_eq!(codes(&complete), [""; 0]);
+
+    for lost in [".json", "/ucp-controller.json", "/ucp-kv.json", "/ucp-auth-store.json", "/ca.pem"] {
+        let mut members = complete.clone();
+        without(&mut members, lost);
+        assert!(codes(&members).contains(&"rule/entries"), "{lost}");
+    }
+}
+
+/// One listing of 3.4.5 does not show what other releases write.
+#[test]
+fn further_certificates_do_not_make_mke_an_older_version() {
+    for volume in ["ucp-kv-certs", "ucp-auth-store-certs", "ucp-node-certs"] {
+        let mut members = products::mke();
+        let mut certificates = members.clone();
+        certificates.retain(|member| member.name.contains("ucp-controller-server-certs/"));
+        rename(&mut certificates, "ucp-controller-server-certs", volume);
+        members.extend(certificates);
+        assert_eq!(codes(&members), [""; 0], "{volume}");
+    }
+}
+
 /// In backups with volumes, certificates of all services come from the authority of the cluster.
 #[test]
 fn authorities_of_volumes_are_compared() {

@@ -1,0 +1,77 @@
+//! Decides what the name of a built-in rule set selects.
+//!
+//! A name never weakens the check of its product. The automatic selection therefore runs beside the named sets, and its
+//! errors about the same backup still count. A *base*, such as `ucp`, has only the rules that all versions share. Its
+//! name stands for whichever of the sets that extend it recognises the archive.
+
+use std::sync::Arc;
+
+use crate::evaluation::RuleSelection;
+use crate::selection::{Applied, Selection, Selector};
+use crate::set::RuleSet;
+
+/// Returns all rule sets on which a verdict can depend. These are the `given` ones and, if they name a built-in
+/// product, then those of the automatic selection.
+pub fn candidate_rules(given: &[Arc<RuleSet>], selection: RuleSelection) -> Vec<Arc<RuleSet>> {
+    let mut candidates = given.to_vec();
+    if selection == RuleSelection::Named
+        && let Some(product) = given.iter().find(|set| set.is_built_in_product())
+    {
+        let is_given = |id: &str| given.iter().any(|set| set.id() == id);
+        let automatic = product.automatic_sets().iter().filter(|set| set.is_detectable() && !is_given(set.id()));
+        candidates.extend(automatic.cloned());
+    }
+    candidates
+}
+
+impl Selector<'_> {
+    /// Applies the first `named_count` rule sets, which the user has named.
+    pub(crate) fn by_name(&self, named_count: usize) -> Selection {
+        let mut selected = Selection::default();
+        for (index, set, roots) in self.candidates().filter(|(index, ..)| *index < named_count) {
+            let versions = if set.is_base() { self.detect(|other| other.extends(set)) } else { Selection::default() };
+            if versions.in_use.is_empty() {
+                // A base that is applied itself reports that no version fits.
+                selected.add_named(index, set, roots, self.archive);
+            } else {
+                selected.merge(versions);
+            }
+        }
+
+        if self.sets.len() > named_count {
+            self.add_automatic_sets(&mut selected);
+        }
+        selected
+    }
+
+    /// Adds the rule sets that the automatic selection would apply to the backups in `selected`.
+    fn add_automatic_sets(&self, selected: &mut Selection) {
+        let automatic = self.detect(|_| true);
+        let is_named_product = |detected: &Applied| selected.in_use.iter().any(|named| self.is_same(named, detected));
+        let is_new = |detected: &Applied| selected.in_use.iter().all(|named| named.set != detected.set);
+
+        let same_product: Vec<Applied> = automatic.in_use.into_iter().filter(is_named_product).collect();
+        // An example is the PostgreSQL inside a Harbor.
+        let is_part = |inner: &Applied| same_product.iter().any(|outer| self.overlaps.contains(outer.set, inner.set));
+        selected.other_products = automatic.other_products.into_iter().filter(is_part).filter(is_new).collect();
+        selected.other_versions = same_product.into_iter().filter(is_new).collect();
+    }
+
+    /// Whether both rule sets describe the same backup of a built-in product.
+    fn is_same(&self, named: &Applied, detected: &Applied) -> bool {
+        let (Some(named_set), Some(detected_set)) = (self.sets.get(named.set), self.sets.get(detected.set)) else {
+            return false;
+        };
+        let is_same_product = named_set.product() == detected_set.product() || detected_set.extends(named_set);
+        named_set.is_built_in_product() && is_same_product && self.overlaps.contains(named.set, detected.set)
+    }
+}
+
+impl Selection {
+    fn merge(&mut self, other: Self) {
+        self.in_use.extend(other.in_use);
+        self.other_roots.extend(other.other_roots);
+        let findings = self.finding.take().into_iter().chain(other.finding);
+        self.finding = findings.max_by_key(|finding| finding.severity);
+    }
+}
