@@ -18,7 +18,7 @@ use object_store::client::{
 use object_store::signer::Method;
 use object_store::{BackoffConfig, Certificate, ClientOptions, HeaderMap, HeaderValue, RetryConfig};
 
-use super::error::{IncompleteList, explained};
+use super::error::{IncompleteList, NoConditionalWrites, element, explained};
 use super::key;
 use super::settings::variable;
 use super::url::Scheme;
@@ -37,6 +37,10 @@ const BACKOFF: BackoffConfig =
 
 /// The query parameters that mark a listing request. S3 and Google Cloud Storage use the first, and Azure the second.
 const LISTING_QUERIES: [&str; 2] = ["list-type=2", "comp=list"];
+
+const BAD_REQUEST: u16 = 400;
+const NOT_IMPLEMENTED: u16 = 501;
+const UNAVAILABLE: u16 = 503;
 
 pub(super) fn retries() -> RetryConfig {
     RetryConfig { backoff: BACKOFF, max_retries: RETRIES, retry_timeout: Duration::from_mins(3) }
@@ -138,7 +142,11 @@ impl HttpService for Client {
 
         let is_list =
             request.uri().query().is_some_and(|query| LISTING_QUERIES.iter().any(|list| query.contains(list)));
+        let is_conditional_write = *request.method() == Method::PUT && request.headers().contains_key("if-none-match");
         let mut response = self.http.execute(request).await?;
+        if self.store == Some(Scheme::S3) && matches!(response.status().as_u16(), BAD_REQUEST | NOT_IMPLEMENTED) {
+            response = with_right_retries(response, is_conditional_write).await?;
+        }
         if self.store.is_some() && is_list && response.status().is_success() {
             response = checked_listing(response).await?;
         }
@@ -146,6 +154,21 @@ impl HttpService for Client {
         response.extensions_mut().insert(headers);
         Ok(response)
     }
+}
+
+/// `object_store` retries by the status alone. But S3's `RequestTimeout` has status 400 and is temporary, and a refused
+/// conditional write has status 501 and is final.
+async fn with_right_retries(response: HttpResponse, is_conditional_write: bool) -> Result<HttpResponse, HttpError> {
+    let (mut head, body) = response.into_parts();
+    let xml = body.bytes().await?;
+    let code = element(str::from_utf8(&xml).unwrap_or_default(), "Code");
+    if is_conditional_write && (head.status == NOT_IMPLEMENTED || code == Some("NotImplemented")) {
+        return Err(HttpError::new(HttpErrorKind::Decode, NoConditionalWrites));
+    }
+    if code == Some("RequestTimeout") {
+        head.status = UNAVAILABLE.try_into().unwrap_or(head.status);
+    }
+    Ok(HttpResponse::from_parts(head, xml.into()))
 }
 
 /// Adds the `Content-MD5` header to an upload. Buckets with object lock require it, and other buckets use it to detect

@@ -36,7 +36,7 @@ const ADVICE: &[(&[&str], &str)] = &[
         &["PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException"],
         "set AWS_REGION to the region of the bucket",
     ),
-    (&["SlowDown", "ServerBusy", "InternalError", "ServiceUnavailable"], "try again later"),
+    (&["RequestTimeout", "SlowDown", "ServerBusy", "InternalError", "ServiceUnavailable"], "try again later"),
 ];
 
 /// A truncated listing without a continuation token. If it were accepted, archives would be skipped silently.
@@ -46,6 +46,17 @@ const ADVICE: &[(&[&str], &str)] = &[
      directories"
 )]
 pub(super) struct IncompleteList;
+
+/// The answer of a store that cannot write an object only if it is new.
+#[derive(Debug, thiserror::Error)]
+#[error("the store does not support conditional writes")]
+pub(super) struct NoConditionalWrites;
+
+/// Whether the store has refused the condition of a write, or `AWS_CONDITIONAL_PUT` has switched such writes off.
+pub(super) fn lacks_conditional_writes(error: &object_store::Error) -> bool {
+    matches!(error, object_store::Error::NotImplemented { .. })
+        || causes(error).any(|cause| cause.is::<NoConditionalWrites>())
+}
 
 /// Whether the request failed without any response from the server.
 pub(super) fn is_connection_error(error: &object_store::Error) -> bool {

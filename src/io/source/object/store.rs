@@ -18,7 +18,7 @@ use veritar_core::to_usize;
 
 use super::checksum::StoredChecksum;
 use super::client::ResponseHeaders;
-use super::error::{explained, is_connection_error};
+use super::error::{explained, is_connection_error, lacks_conditional_writes};
 use super::settings::{self, Access};
 use super::stream::ObjectStream;
 use super::url::{ObjectUrl, Scheme};
@@ -206,10 +206,16 @@ impl ObjectUrl {
 
     /// Writes the object unless it already exists. Returns whether it was written.
     ///
+    /// A store without conditional writes is asked first, which cannot stop two writers in the same moment.
+    ///
     /// # Errors
     /// The store refused the write, or did not answer.
     pub fn put_new(&self, bytes: Vec<u8>) -> io::Result<bool> {
-        match self.put_with(bytes, PutMode::Create) {
+        match self.put_with(bytes.clone(), PutMode::Create) {
+            Err(error) if lacks_conditional_writes(&error) => match self.object() {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => self.put(bytes).map(|()| true),
+                existing => existing.map(|_| false),
+            },
             Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
             written => written.map(|()| true).map_err(|error| explained(&error)),
         }

@@ -25,6 +25,10 @@ pub enum Fault {
     /// Requests whose address contains the first text never reach the store, and get the second as answer. Unlike the
     /// others, this is also for requests that are not for parts.
     Answer(&'static str, &'static str),
+    /// Each write with `If-None-Match` gets the answer 501.
+    NoConditionalWrites,
+    /// The first attempt to upload each part gets S3's `RequestTimeout`.
+    UploadTimeout,
     /// Calls a function before it answers the request with this number.
     Before(usize, Arc<dyn Fn() + Send + Sync>),
 }
@@ -95,6 +99,21 @@ impl State {
             io::copy(&mut client.take(body.unwrap_or(0)), &mut io::sink())?;
             write!(client, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{answer}", answer.len())?;
             return Ok(true);
+        }
+        let is_first_attempt = || self.requests.lock().unwrap().iter().filter(|earlier| *earlier == line).count() == 1;
+        let refusal = match self.fault {
+            Fault::NoConditionalWrites if header(&request, "if-none-match").is_some() => {
+                Some(("501 Not Implemented", "NotImplemented"))
+            }
+            Fault::UploadTimeout if line.contains("partNumber") && is_first_attempt() => {
+                Some(("400 Bad Request", "RequestTimeout"))
+            }
+            _ => None,
+        };
+        if let Some((status, code)) = refusal {
+            let body = header(&request, "content-length").and_then(|length| length.parse().ok());
+            io::copy(&mut client.take(body.unwrap_or(0)), &mut io::sink())?;
+            return self.refuse(client, status, code, "Refused.");
         }
         let is_part = request.starts_with("GET") && request.to_ascii_lowercase().contains("\r\nrange:");
         let number = if is_part { self.parts.fetch_add(1, Ordering::Relaxed) } else { usize::MAX };
