@@ -30,6 +30,10 @@ pub enum Command {
     Verify { directory: String, reading: Reading },
     /// Copies any logs next to the SQLite database `backup` into the directory `target`.
     CopySqliteLogs { backup: String, target: String },
+    /// Stops unless the user has downloaded the object at `url` to `file`.
+    ExpectDownload { url: String, file: String },
+    /// Copies such a `file` to the path `target`.
+    CopyDownload { file: String, target: String },
     /// Pipes the output of `veritar restore-script` for `dump` into `client`. `database` is the new name, if any.
     LoadDump { dump: String, database: Option<String>, reading: Reading, client: Client },
     /// Loads the SQL in `dump` into the new SQLite database `file`.
@@ -115,6 +119,11 @@ impl Command {
                 let copy = format!("if test -e {log}; then cp {log} {target}/; fi");
                 vec![format!("for log in {}; do {copy}; done", SQLITE_LOGS.join(" "))]
             }
+            Self::ExpectDownload { url, file } => {
+                let message = shell_quoted(&format!("download {url} to {file} first"));
+                vec![format!("test -s {} || {{ echo {message} >&2; exit 1; }}", quoted(file))]
+            }
+            Self::CopyDownload { file, target } => vec![format!("cp {} {}", quoted(file), quoted(target))],
             Self::LoadDump { dump, database, reading, client } => {
                 let name = database.as_ref().map(|name| format!(" --database {name}")).unwrap_or_default();
                 let client = format!("{} {}", client.program(), client.arguments().join(" "));

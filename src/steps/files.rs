@@ -1,11 +1,12 @@
 //! Builds the step that puts the files of a backup into a new directory.
 
-use veritar_core::{code, counted, human_bytes, shell_quoted};
+use veritar_core::code::{self, Code};
+use veritar_core::{counted, human_bytes, shell_quoted};
 use veritar_history::Listing;
-use veritar_history::document::ArchiveRecord;
+use veritar_history::document::{ArchiveRecord, Database};
 
 use crate::Step;
-use crate::command::{Command, Extraction, Source};
+use crate::command::{Command, Extraction, SQLITE_LOGS, Source};
 use crate::reading::{Reading, UserOptions, accepted_findings, is_remote, is_web, needs_passphrase, needs_secret_key};
 
 const NO_DELETIONS: &str = "These increments do not record deletions, so files that were deleted or renamed since the \
@@ -64,11 +65,24 @@ fn extract_one(archive: &ArchiveRecord, directory: &str, options: &UserOptions) 
     let is_single_file = archive.packaging().is_single_file();
     let mut commands = vec![Command::Extract(extraction(&[archive], directory, options))];
     // The newest changes of an SQLite database can be in a file next to it, which `veritar extract` does not read.
-    if is_single_file && archive.findings.iter().any(|finding| finding.code == code::SQLITE_LOG.id) {
+    let is_reported = |log: &Code| is_single_file && archive.findings.iter().any(|finding| finding.code == log.id);
+    let logs = SQLITE_LOGS.into_iter().zip([&code::SQLITE_LOG, &code::SQLITE_JOURNAL]);
+    let suffixes: Vec<&str> = logs.filter(|(_, log)| is_reported(log)).map(|(suffix, _)| suffix).collect();
+
+    let mut needs = Vec::new();
+    if is_remote(archive) {
+        for suffix in suffixes {
+            let (url, file) = (format!("{}{suffix}", archive.source), format!("{directory}{suffix}"));
+            let target = format!("{directory}/{}{suffix}", Database::extracted_name(archive.file_name()));
+            needs.push(format!("a copy of {} in the file {file}", shell_quoted(&url)));
+            commands.insert(0, Command::ExpectDownload { url, file: file.clone() });
+            commands.push(Command::CopyDownload { file, target });
+        }
+    } else if !suffixes.is_empty() {
         commands.push(Command::CopySqliteLogs { backup: archive.source.clone(), target: directory.to_owned() });
     }
     let action = format!("Extract the {} into a new directory", if is_single_file { "backup" } else { "files" });
-    Step { action, commands, ..Step::default() }
+    Step { action, needs, commands, ..Step::default() }
 }
 
 /// Copies a backup that is a directory, because a program that uses it may change it.

@@ -78,6 +78,8 @@ fn input_of(command: &Command) -> Option<&str> {
         | Command::CreateDirectory(_)
         | Command::CopyDirectory { .. }
         | Command::Verify { .. }
+        | Command::ExpectDownload { .. }
+        | Command::CopyDownload { .. }
         | Command::CopySqliteLogs { .. } => None,
     }
 }
@@ -129,6 +131,10 @@ impl Restorer<'_, '_> {
             Command::Verify { .. } => Ok(()),
             Command::CopySqliteLogs { backup, target } => {
                 copy_sqlite_logs(backup, &work.root.join(target)).map_err(input_output)
+            }
+            Command::ExpectDownload { url, file } => download(url, &work.root.join(file)).map_err(input_output),
+            Command::CopyDownload { file, target } => {
+                std::fs::rename(work.root.join(file), work.root.join(target)).map_err(input_output)
             }
             Command::LoadDump { dump, database, reading, .. } => {
                 self.load_dump(&work.input(dump)?, database.as_deref(), reading, place)
@@ -223,4 +229,8 @@ fn copy_sqlite_logs(database: &str, directory: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+fn download(url: &str, file: &Path) -> io::Result<()> {
+    io::copy(&mut ArchivePath::from_report_source(url).reader()?, &mut File::create_new(file)?).map(drop)
 }

@@ -264,3 +264,42 @@ fn a_path_that_a_killed_run_left_is_recorded_in_a_store() {
     std::fs::create_dir(directory.path().join("dump")).unwrap();
     assert_eq!(back_up(dump), (Some(4), false));
 }
+
+#[test]
+fn a_backup_reaches_a_store_that_refuses_some_writes() {
+    let Some(server) = servers::seaweed() else { return };
+    for (fault, name) in [(Fault::NoConditionalWrites, "conditions"), (Fault::UploadTimeout, "timeout")] {
+        let (proxy, target) = (Proxy::start(&server.address, fault), format!("s3://backups/{name}/"));
+        let backup = ["backup", "command", "--name", "a", "--path", &at("README.md"), "--to", &target, "--unencrypted"];
+        let (code, out, error) = run(&server, &proxy.address, &backup);
+        assert_eq!(code, 0, "{name}: {out}{error}");
+        assert_eq!(run(&server, &server.address, &["verify", &target]).0, 0, "{name}");
+    }
+}
+
+#[test]
+fn the_steps_for_an_sqlite_file_in_a_store_need_its_log() {
+    if !program("sqlite3") || !program("curl") {
+        return;
+    }
+    let Some(server) = servers::seaweed() else { return };
+    let directory = scratch();
+    let upload = "mkdir copy; sqlite3 app.db 'PRAGMA journal_mode=WAL' 'CREATE TABLE t AS SELECT 1' \
+        'PRAGMA wal_checkpoint(TRUNCATE)' 'INSERT INTO t VALUES (2), (3)' '.system cp app.db app.db-wal copy'
+        for file in app.db app.db-wal; do curl -X PUT --data-binary @copy/$file BUCKET/sqlite/$file; done";
+    shell(&server, directory.path(), upload);
+    let (_, report, _) = run(&server, &server.address, &["audit", "s3://backups/sqlite/", "--format", "json"]);
+    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    let extract = || {
+        let mut bash = support::launch::wrapper("bash");
+        bash.args(["-e", "-c", report["series"][0]["steps"][0]["command"].as_str().unwrap()]);
+        bash.envs(server.environment.iter().cloned()).env("PATH", support::launch::path_with_veritar());
+        bash.current_dir(directory.path()).output().unwrap()
+    };
+
+    assert!(!extract().status.success());
+    shell(&server, directory.path(), "cp copy/app.db-wal restored-app-wal");
+    let output = extract();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(shell(&server, directory.path(), "sqlite3 restored-app/app.db 'SELECT count(*) FROM t'"), "3\n");
+}
