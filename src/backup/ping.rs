@@ -1,11 +1,12 @@
 //! Reports the start and the end of a run to a monitoring service: Healthchecks, or a push monitor of Uptime Kuma.
 //!
 //! ```text
-//! Healthchecks   GET URL/start     GET URL                        POST URL/fail, the reason in the body
+//! Healthchecks   POST URL/start    POST URL                       POST URL/fail, the reason in the body
 //! Uptime Kuma                      GET URL?status=up&msg=OK       GET URL?status=down&msg=REASON
 //! ```
 //! Both services answer with status 200 even if they ignore a ping, and say so only in the body. Any other server, such
-//! as a webhook, may send any body.
+//! as a webhook, may send any body. A check of Healthchecks that is set to POST ignores a GET without saying so. GET is
+//! therefore only used after a server has refused a POST.
 //!
 //! The URL is a secret, because anyone who has it can report a success. Messages therefore contain only its origin.
 
@@ -27,6 +28,9 @@ const TIMEOUTS: Timeouts =
 
 /// The number of attempts for the ping at the end of a run. If that ping is lost, the service raises a false alarm.
 const ATTEMPTS: u32 = 3;
+
+/// The statuses with which a server may answer a POST if it only knows GET.
+const WRONG_METHOD: [u16; 6] = [400, 403, 404, 405, 415, 501];
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -51,6 +55,12 @@ pub enum PingEvent<'a> {
     Success,
     /// The run failed for this reason.
     Failure(&'a str),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Method {
+    Get,
+    Post,
 }
 
 /// The URL of a monitor.
@@ -97,7 +107,8 @@ impl PingUrl {
     /// # Errors
     /// Fails if the service did not accept the ping. The message contains only the origin of the URL.
     pub fn send(&self, event: PingEvent<'_>, stop: &Arc<AtomicBool>) -> Result<(), String> {
-        let Some(request) = self.request(event) else { return Ok(()) };
+        let Some(request) = self.request(event, Method::Post) else { return Ok(()) };
+        let fallback = self.request(event, Method::Get).filter(|fallback| *fallback != request);
         let describe = |reason: &str| format!("ping to {} failed: {reason}", self.origin);
         let tls = if self.origin.is_https {
             let config = TrustedCas::System.client_config().map_err(|error| describe(&error.to_string()))?;
@@ -110,7 +121,7 @@ impl PingUrl {
         let attempts = if matches!(event, PingEvent::Start) { 1 } else { ATTEMPTS };
         let mut attempt = 1;
         loop {
-            let Some(failure) = self.attempt(&client, &request) else { return Ok(()) };
+            let Some(failure) = self.attempt(&client, &request, fallback.as_ref()) else { return Ok(()) };
             if !failure.is_temporary || attempt >= attempts {
                 return Err(describe(&failure.reason));
             }
@@ -119,9 +130,19 @@ impl PingUrl {
         }
     }
 
-    /// Sends the request once. Returns `None` if the service accepted it.
-    fn attempt(&self, client: &Client, request: &Zeroizing<Vec<u8>>) -> Option<PingFailure> {
-        match client.send_for_status(request) {
+    /// Sends the request once, and then the `fallback` if its method is refused. Returns `None` if the service accepted
+    /// the ping.
+    fn attempt(
+        &self,
+        client: &Client,
+        request: &Zeroizing<Vec<u8>>,
+        fallback: Option<&Zeroizing<Vec<u8>>>,
+    ) -> Option<PingFailure> {
+        let response = match (client.send_for_status(request), fallback) {
+            (Ok((status, _)), Some(fallback)) if WRONG_METHOD.contains(&status) => client.send_for_status(fallback),
+            (response, _) => response,
+        };
+        match response {
             Ok((200..=299, body)) => self.refusal(&body),
             Ok((status @ 300..=399, _)) => Some(PingFailure {
                 reason: format!("it returned {status}, a redirect; use the URL that it redirects to"),
@@ -171,7 +192,7 @@ impl PingUrl {
     }
 
     /// Builds the HTTP request for an event. Returns `None` if the service does not support this event.
-    fn request(&self, event: PingEvent<'_>) -> Option<Zeroizing<Vec<u8>>> {
+    fn request(&self, event: PingEvent<'_>, preferred: Method) -> Option<Zeroizing<Vec<u8>>> {
         let Self { path, query, .. } = self;
         // The target is the path and the query of the request. Only a POST request has a body.
         let (method, target, body) = if self.is_uptime_kuma() {
@@ -182,9 +203,10 @@ impl PingUrl {
             };
             ("GET", format!("{path}?status={status}&msg={}", query_message(message)), "")
         } else {
+            let method = if preferred == Method::Post { "POST" } else { "GET" };
             match event {
-                PingEvent::Start => ("GET", format!("{path}/start{query}"), ""),
-                PingEvent::Success => ("GET", format!("{}{query}", if path.is_empty() { "/" } else { path }), ""),
+                PingEvent::Start => (method, format!("{path}/start{query}"), ""),
+                PingEvent::Success => (method, format!("{}{query}", if path.is_empty() { "/" } else { path }), ""),
                 PingEvent::Failure(reason) => ("POST", format!("{path}/fail{query}"), shortened(reason)),
             }
         };
@@ -225,7 +247,7 @@ mod tests {
     use super::*;
 
     fn request(url: &str, event: PingEvent<'_>) -> String {
-        let request = PingUrl::parse(url).unwrap().request(event).unwrap();
+        let request = PingUrl::parse(url).unwrap().request(event, Method::Post).unwrap();
         String::from_utf8(request.to_vec()).unwrap()
     }
 
@@ -238,13 +260,13 @@ mod tests {
         };
         assert_eq!(
             lines("https://hc-ping.com/5f1c-uuid"),
-            ["GET /5f1c-uuid/start HTTP/1.1", "GET /5f1c-uuid HTTP/1.1", "POST /5f1c-uuid/fail HTTP/1.1"]
+            ["POST /5f1c-uuid/start HTTP/1.1", "POST /5f1c-uuid HTTP/1.1", "POST /5f1c-uuid/fail HTTP/1.1"]
         );
         assert_eq!(
             lines("https://hc.example:8000/ping/key/nightly/?create=1#top"),
             [
-                "GET /ping/key/nightly/start?create=1 HTTP/1.1",
-                "GET /ping/key/nightly?create=1 HTTP/1.1",
+                "POST /ping/key/nightly/start?create=1 HTTP/1.1",
+                "POST /ping/key/nightly?create=1 HTTP/1.1",
                 "POST /ping/key/nightly/fail?create=1 HTTP/1.1"
             ]
         );
@@ -259,7 +281,7 @@ mod tests {
     fn uptime_kuma_gets_a_query() {
         let url = "https://kuma.example/api/push/abc123?status=up&msg=OK&ping=";
         let first_line = |event| request(url, event).lines().next().unwrap().to_owned();
-        assert!(PingUrl::parse(url).unwrap().request(PingEvent::Start).is_none());
+        assert!(PingUrl::parse(url).unwrap().request(PingEvent::Start, Method::Post).is_none());
         assert_eq!(first_line(PingEvent::Success), "GET /api/push/abc123?status=up&msg=OK HTTP/1.1");
         assert_eq!(
             first_line(PingEvent::Failure("disk full: 100 %\nmore")),

@@ -199,8 +199,8 @@ fn a_monitor_is_pinged_only_while_the_engine_runs() {
     let request = |method: &str, end: &str| format!("{method} /{UUID}{end} HTTP/1.1");
     let requests = monitor.requests(2);
     let expected = [
-        (request("GET", "/start"), String::new(), String::new()),
-        (request("GET", ""), String::new(), "stop start ".to_owned()),
+        (request("POST", "/start"), String::new(), String::new()),
+        (request("POST", ""), String::new(), "stop start ".to_owned()),
     ];
     assert_eq!(requests, expected);
 
@@ -231,7 +231,7 @@ fn a_monitor_is_pinged_over_tls() {
     };
     let output = backup("a", &ca);
     assert_eq!((output.status.code(), text(&output).as_str()), (Some(0), "\n"));
-    assert_eq!(monitor.requests(2)[1].0, format!("GET /{UUID} HTTP/1.1"));
+    assert_eq!(monitor.requests(2)[1].0, format!("POST /{UUID} HTTP/1.1"));
     // A server that another CA vouches for learns nothing.
     std::fs::write(&ca, Identity::issued(&["127.0.0.1"], "monitor").ca).unwrap();
     let output = backup("b", &ca);
@@ -247,8 +247,8 @@ fn a_rejected_ping_is_a_warning() {
     let output = machine.backup(&["--archive-name", "a", "--ping", &monitor.url]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(text(&output).contains("it returned 404; check that the URL"), "{}", text(&output));
-    // Only temporary errors are retried.
-    assert_eq!(monitor.requests(2).len(), 2);
+    // Only temporary errors are retried, so the start and the end each have one POST and one GET.
+    assert_eq!(monitor.requests(4).len(), 4);
 }
 
 /// The monitor was deleted, but the service answers 200.
@@ -309,7 +309,7 @@ fn a_plan_is_reported_once() {
     let output = run();
     assert_eq!((output.status.code(), text(&output).as_str()), (Some(0), "\n"));
     let first_lines = |count: usize| monitor.requests(count).into_iter().map(|request| request.0).collect::<Vec<_>>();
-    assert_eq!(first_lines(2), [format!("GET /{UUID}/start HTTP/1.1"), format!("GET /{UUID} HTTP/1.1")]);
+    assert_eq!(first_lines(2), [format!("POST /{UUID}/start HTTP/1.1"), format!("POST /{UUID} HTTP/1.1")]);
     // The names exist already.
     let output = run();
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
@@ -345,4 +345,26 @@ fn quiet_prints_only_failures() {
     machine.script("stop", "echo 'no such unit' >&2; exit 5");
     let output = machine.backup(&["--archive-name", "d", "--quiet"]);
     assert!(output.status.code() == Some(4) && text(&output).contains("no such unit"), "{}", text(&output));
+}
+
+#[test]
+fn a_later_success_does_not_end_the_failure_of_a_shared_monitor() {
+    let machine = Machine::new();
+    let monitor = Monitor::start(&machine, false, "200 OK");
+    let (plan, root, url) = (machine.root().join("plan.toml"), machine.root().display(), &monitor.url);
+    let common = format!("[common]\nto = '{root}/backups'\nunencrypted = true\nping = '{url}'\n");
+    let tables = ["absent", "plan.toml", "gone"].map(|name| format!("[[files]]\npath = '{root}/{name}'\n"));
+    std::fs::write(&plan, common + &tables.concat()).unwrap();
+    let output = machine.program().args(["backup", "all", "--keep-going", "--plan"]).arg(&plan).output().unwrap();
+    assert!(text(&output).contains("1 of 3"), "{}", text(&output));
+    let lines: Vec<String> = monitor.requests(3).into_iter().map(|request| request.0).collect();
+    assert_eq!(lines, ["start", "fail", "fail"].map(|end| format!("POST /{UUID}/{end} HTTP/1.1")));
+}
+
+#[test]
+fn a_monitor_that_refuses_post_is_sent_get() {
+    let machine = Machine::new();
+    let monitor = Monitor::start(&machine, false, "405 Method Not Allowed");
+    machine.backup(&["--ping", &monitor.url]);
+    assert_eq!(monitor.requests(4)[3].0, format!("GET /{UUID} HTTP/1.1"));
 }

@@ -137,6 +137,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     let (mut not_run, mut failures) = (Vec::new(), String::new());
     let mut exit = Exit::Pass;
     let titles: Vec<String> = backups.iter().map(|backup| backup.title.clone()).collect();
+    let backup_notifiers: Vec<Arc<Notifier>> = backups.iter().map(|backup| Arc::clone(&backup.notifier)).collect();
     for (index, PlannedBackup { title, prepared, notifier: backup_notifier, .. }) in backups.into_iter().enumerate() {
         if (exit != Exit::Pass && !args.keep_going) || signals.received().is_some() {
             not_run.push(title);
@@ -148,6 +149,11 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
                 end.add_skipped(&titles[index + 1..]);
             }
             backup_notifier.finish(&end);
+            if end.exit != Exit::Pass {
+                for other in &backup_notifiers {
+                    other.keep_failure_of(&backup_notifier);
+                }
+            }
             exit = worse(exit, end.exit);
             if !result.is_success() {
                 failures += &format!("; {title} failed: {}", escaped_message(&show::reason(&result)));

@@ -9,6 +9,7 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::process::{self, Child, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -81,6 +82,8 @@ pub(super) struct Notifier {
     command: Option<Command>,
     on: NotifyOn,
     ping: Option<PingUrl>,
+    /// Whether an earlier backup of this run has reported a failure to the same monitor.
+    is_monitor_down: AtomicBool,
     /// A warning for the receipt if the program of `--notify` does not exist.
     pub(super) problem: Option<String>,
     /// The thread that reports the first alarm of the run.
@@ -157,12 +160,25 @@ impl Notifier {
         let command = args.notify_command()?;
         let ping = args.ping_url()?;
         let problem = command.as_ref().and_then(missing_program_warning);
-        Ok(Self { command, on: args.notify_on, ping, problem, alarm: Mutex::default() })
+        Ok(Self {
+            command,
+            on: args.notify_on,
+            ping,
+            is_monitor_down: AtomicBool::default(),
+            problem,
+            alarm: Mutex::default(),
+        })
+    }
+
+    /// Pings only failures from now on, if `failed` has reported one to the same monitor. A success would end it.
+    pub(super) fn keep_failure_of(&self, failed: &Self) {
+        self.is_monitor_down.fetch_or(self.ping == failed.ping, Ordering::Relaxed);
     }
 
     /// Reports the start of a run.
     pub(super) fn start(&self, signals: &Signals) {
         if let Some(url) = &self.ping
+            && !self.is_monitor_down.load(Ordering::Relaxed)
             && let Err(error) = url.send(PingEvent::Start, &signals.stop)
         {
             output::print_warning(&error);
@@ -218,7 +234,9 @@ impl Notifier {
         let _ = text.write_all(&end.text);
         let text = String::from_utf8_lossy(&text.into_inner()).into_owned();
 
-        if let Some(url) = &self.ping {
+        if let Some(url) = &self.ping
+            && (end.exit != Exit::Pass || !self.is_monitor_down.load(Ordering::Relaxed))
+        {
             let event = if end.exit == Exit::Pass { PingEvent::Success } else { PingEvent::Failure(&text) };
             // The stop flag of the run is not used here, because a cancelled run must also be reported.
             if let Err(error) = url.send(event, &Arc::default()) {
