@@ -111,7 +111,13 @@ impl Chain {
     /// Corrects the renames of the next newer archive. tar can name a source by a parent that it renames only later.
     fn end_directories(&mut self) {
         let is_done = std::mem::replace(&mut self.is_past_directories, true);
-        let mut later = self.renames.last_mut().filter(|_| !is_done).map_or(&mut [][..], Vec::as_mut_slice);
+        let (false, Some(renames)) = (is_done, self.renames.last_mut()) else { return };
+        // Each differential backup repeats the renames since the full one. Only the first of them applies.
+        renames.retain(|rename| {
+            let is_repeated = self.own_renames.iter().any(|own| own.from == rename.from && own.to == rename.to);
+            rename.has_source || rename.from == TEMPORARY || !is_repeated
+        });
+        let mut later = renames.as_mut_slice();
         while let Some(rename) = later.split_off_first_mut() {
             let old_path = |parent: &Rename| {
                 below(&rename.from, &parent.to)
