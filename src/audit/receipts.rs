@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
-use veritar_history::document::{ArchiveRecord, Jobs, Receipt, ReceiptSummary, SeriesDecisions, parse_json};
+use veritar_history::document::{
+    ArchiveDecisions, ArchiveRecord, Jobs, Receipt, ReceiptSummary, SeriesDecisions, parse_json,
+};
 use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
@@ -63,7 +65,9 @@ fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Ve
     let mut summaries = Vec::with_capacity(receipts.len());
     let mut jobs = BTreeMap::new();
     for (receipt, id) in receipts.iter().zip(&ids) {
-        let mut summary = ReceiptSummary::from((*receipt).clone());
+        let mut decided = (*receipt).clone();
+        decisions.archives.apply_to(&mut decided);
+        let mut summary = ReceiptSummary::from(decided);
         // A backup that was made after the end of its series does not count as ended.
         summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
         summary.former_series = (receipt.family != id.name).then(|| receipt.family.clone());
@@ -87,6 +91,7 @@ fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Ve
 fn read_decisions(archive: &ArchivePath) -> SeriesDecisions {
     let mut decisions: SeriesDecisions = parse_sidecar(archive, SeriesDecisions::FILE).unwrap_or_default();
     decisions.add_acceptances(parse_sidecar(archive, SeriesDecisions::ACCEPTANCES_FILE).unwrap_or_default());
+    decisions.archives = parse_sidecar(archive, ArchiveDecisions::FILE).unwrap_or_default();
     decisions
 }
 

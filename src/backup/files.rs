@@ -177,6 +177,7 @@ pub struct FilesBackup {
     selection: FileSelection,
     name: String,
     series: String,
+    is_named_after_paths: bool,
     target: Target,
 }
 
@@ -205,6 +206,7 @@ impl FilesBackup {
         let name = name.filter(|name| !name.trim().is_empty());
         Self {
             series: command_series(name.unwrap_or(&all.join(","))),
+            is_named_after_paths: name.is_none(),
             name: name.map_or(first, str::to_owned),
             roots,
             selection,
@@ -267,6 +269,7 @@ impl Product for FilesBackup {
         Ok(Inspection {
             name: dated_archive_name(&self.name, &context.now),
             family: self.series(),
+            is_named_after_paths: self.is_named_after_paths,
             suffix: Some("tar".to_owned()),
             facts: vec![("path", paths.join(", "))],
             expected_bytes: Some(self.tree().estimate(context)?),

@@ -7,27 +7,36 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use jiff::Timestamp;
-use veritar_core::{escaped_path, escaped_short};
+use veritar_core::{escaped_path, escaped_short, shell_quoted};
 use veritar_history::Baseline;
-use veritar_history::document::{Jobs, PathPresence, Receipt, Standing};
+use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, Standing};
 
-use crate::publish::Retention;
+use crate::naming::command_series;
+use crate::publish::{History, Retention};
 use crate::series::JoinedSeries;
 
 /// Records the job in `receipt`, and warns if a new job leaves out something that the previous one included.
+/// For a dump, this is done again once its `database` is known.
 pub fn join_job(
     receipt: &mut Receipt,
+    database: Option<&DatabaseIdentity>,
     series: &JoinedSeries,
     policy: &Retention,
     disk: &dyn Fn(&[u8]) -> PathPresence,
     directory: &Path,
 ) {
     let jobs = Jobs::of(series.receipts.iter());
-    receipt.job = jobs.next(receipt, &policy.describe(), disk);
+    receipt.job = jobs.next(receipt, database, &policy.describe(), disk);
+    receipt.inherit_sizes(&[]);
 
     let is_first_run = !jobs.last_backups().iter().any(|last| last.is_of_job(receipt));
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));
     match wider.filter(|_| is_first_run) {
+        Some(other) if receipt.is_of_other_database(other) => receipt.add_warning(format!(
+            "this seems to be a dump of another database than {}, so it does not replace that archive; check the \
+             command, and give each database its own --name",
+            escaped_short(other.archive.as_bytes())
+        )),
         Some(wider) => receipt.add_warning(format!(
             "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
              `veritar series {} --accept {}`; if these are two jobs, nothing needs to be done",
@@ -38,6 +47,29 @@ pub fn join_job(
         )),
         None => receipt.inherit_sizes(&series.peers(receipt)),
     }
+}
+
+/// Warns if a backup without `--name` starts a series only because a date or a glob has changed its paths. Such series
+/// are not joined, because they may also be those of two jobs.
+pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &History, directory: &Path) {
+    let is_left_behind = |earlier: &&Receipt| {
+        let decision = history.decisions.on(&earlier.family);
+        let is_undecided = decision.ended.is_none() && decision.continued_as.is_none();
+        is_undecided
+            && !receipt.is_from_other_machine(earlier)
+            && receipt.has_changing_paths_of(earlier, &presence_on_disk)
+    };
+    let Some(earlier) = history.receipts.iter().rfind(is_left_behind) else { return };
+    let join = |old: &str| shell_quoted(&format!("{old}={}", command_series("NAME")));
+    receipt.add_warning(format!(
+        "this backup starts a new series because its paths have changed, so it never deletes {} or older archives; if \
+         they are from the same job, add `--name NAME` to it, and after its next backup join each earlier series, as in \
+         `veritar series {} --continue {} --continue {}`",
+        escaped_short(earlier.archive.as_bytes()),
+        shell_quoted(&directory.to_string_lossy()),
+        join(&earlier.family),
+        join(&receipt.family)
+    ));
 }
 
 /// Looks up a path on this machine. If its age is unknown, it is taken for old.
@@ -85,6 +117,7 @@ impl JoinedSeries {
             .filter_map(|receipt| Some((receipt.archive.as_str(), receipt.baseline.as_ref()?)))
             .collect();
         let mut baseline = Baseline::of_series(&stored, passed().filter_map(|receipt| receipt.baseline.as_ref()), load);
+        baseline.give_up(&|last| self.archive_decisions.is_expired(&last.archive, last.time));
 
         if let Some(narrowed_at) = next.narrowed_at() {
             let is_separate = |last: &&Receipt| next.follows(last) && jobs.standing(last, next) == Standing::Separate;

@@ -92,6 +92,8 @@ pub struct Inspection {
     /// The name of the series that this backup belongs to, such as `swarm-HOST`. The retention policy applies to each
     /// series separately.
     pub family: String,
+    /// Whether the series is named after the paths of the backup, and so changes with them.
+    pub is_named_after_paths: bool,
     /// Whether any machine may add to the series. This is the case if the data does not belong to one machine.
     pub is_shared: bool,
     /// A key that protects data inside the archive, such as the unlock key of a swarm. The archive itself can be opened
@@ -114,6 +116,8 @@ pub struct Inspection {
     pub named_paths: Vec<Vec<u8>>,
     /// The way in which the command makes incremental backups, if it says so.
     pub incremental_mode: Option<IncrementalMode>,
+    /// The value of `--newer`, if the command always gives that option to tar.
+    pub newer_than: Option<String>,
 }
 
 /// The format of the bytes that a product writes.

@@ -12,7 +12,9 @@ use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{escaped_path, escaped_short, hex};
-use veritar_history::document::{Acceptance, Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession};
+use veritar_history::document::{
+    Acceptance, ArchiveDecisions, Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, SeriesId, Succession,
+};
 
 use crate::naming::hostname;
 use crate::publish::History;
@@ -56,6 +58,8 @@ pub struct JoinedSeries {
     pub receipts: Vec<Receipt>,
     /// The last change that the user has accepted.
     pub acceptance: Option<Acceptance>,
+    /// The user's decisions about single archives.
+    pub archive_decisions: ArchiveDecisions,
 }
 
 /// Finds the series that the backup of `receipt` continues. Sets the series name, sequence number and machine in the
@@ -99,7 +103,8 @@ pub fn join_series(
     warn_about_abandoned_series(receipt, &id, &others, history, directory);
 
     receipts.sort_by(|first, second| first.order_in_series().cmp(&second.order_in_series()));
-    JoinedSeries { acceptance: history.decisions.on(&id.name).accepted, id, receipts }
+    let archive_decisions = history.decisions.archives.clone();
+    JoinedSeries { acceptance: history.decisions.on(&id.name).accepted, archive_decisions, id, receipts }
 }
 
 /// Returns the series of the new `receipt`, and the series of each receipt in `history`. They are computed together,

@@ -34,9 +34,11 @@ mod fields;
 pub mod document;
 mod database;
 mod facts;
+mod level;
 mod loss;
 mod order;
 mod series;
+mod size;
 mod text_or_bytes;
 
 pub use backup_time::{BackupTime, TimeSource};
@@ -51,6 +53,7 @@ pub use facts::{
     Packaging, PackagingLayer, SnapshotArchive, suggests_data_loss,
 };
 pub use fields::Level;
+pub use level::{DatedSample, PathSample};
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
 pub use series::{
@@ -58,3 +61,4 @@ pub use series::{
     had_series_name, identifying_words, intended_path, name_before_rejection, rotation, short_name, split_suffix,
     strays, words_of,
 };
+pub use size::{BackupSize, SizeChange, is_much_smaller, usual_size};

@@ -97,6 +97,12 @@ impl ReadArchive {
         };
         let mut relaxed_checks = RelaxedChecks::new(options);
         let mut ungraded = self.take_findings(&verified, &mut evaluation, options);
+        let content_bytes = self.read_outcome.summary.map(|summary| summary.counts.payload_bytes);
+        if verified.facts.may_be_smaller(&structure, content_bytes)
+            && !applied.iter().any(|set| set.limits_size_ratio())
+        {
+            ungraded.retain(|finding| finding.code != &code::RULE_SHRUNK);
+        }
         let (required_paths, missing) =
             verified.survey.as_ref().map(|survey| survey.check_required()).unwrap_or_default();
         let has_errors = ungraded.iter().any(|finding| finding.severity == Severity::Error);

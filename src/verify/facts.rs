@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use veritar_core::{Entry, Finding, LayerFormat, code, normalized, to_u64};
 use veritar_envelope::{Format, LayerReport};
 use veritar_history::{
-    ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging, PackagingLayer, ProfileTaker,
-    SnapshotArchive,
+    BackupSize, ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging, PackagingLayer,
+    ProfileTaker, SizeChange, SnapshotArchive,
 };
 use veritar_rule::Evaluation;
 
@@ -14,6 +14,7 @@ use crate::census::MemberCensus;
 use crate::content::MemberResult;
 use crate::options::VerifyOptions;
 use crate::outcome::MemberCounts;
+use crate::survey::{BackupSurvey, SurveyRequest};
 
 /// The absent files are counted for at most this many inner archives.
 const MAX_INNER_ARCHIVES: usize = 1000;
@@ -31,6 +32,7 @@ pub(crate) fn packaging(layers: &[LayerReport], innermost: Option<Format>) -> Pa
 pub(crate) struct FactCollector {
     pub(crate) census: MemberCensus,
     pub(crate) profile: Option<Box<ProfileTaker>>,
+    backup: Option<BackupSurvey>,
     has_encrypted_content: bool,
     listing: Option<Box<ListingReader>>,
     inner_snapshot_archives: InnerSnapshotArchives,
@@ -42,6 +44,25 @@ pub(crate) struct FactCollector {
 impl FactCollector {
     pub(crate) fn new(is_single_file: bool) -> Self {
         Self { census: MemberCensus::new(is_single_file), ..Self::default() }
+    }
+
+    pub(crate) fn set_survey(&mut self, request: &SurveyRequest, is_single_file: bool) {
+        self.backup = request.backup;
+        if is_single_file {
+            return;
+        }
+        self.profile = request.profile.as_deref().map(|watched| Box::new(ProfileTaker::new(watched)));
+        if self.backup.is_some() {
+            self.census.identify_files();
+        }
+    }
+
+    /// Whether a backup with these `facts` has a harmless reason to be smaller than the previous one.
+    pub(crate) fn may_be_smaller(&self, facts: &Facts, content_bytes: Option<u64>) -> bool {
+        let Some(backup) = self.backup else { return false };
+        let size = content_bytes.map(|bytes| BackupSize::new(bytes, facts.volatile_bytes));
+        let change = size.zip(backup.previous_size).map(|(size, previous)| size.change_since(previous));
+        backup.may_be_incremental || change == Some(SizeChange::OnlyTemporaryDataGone)
     }
 
     pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
@@ -100,12 +121,14 @@ impl FactCollector {
         let non_directories = members.entries.saturating_sub(members.directories);
         let snapshot_archive = SnapshotArchive::of(non_directories, members.directories, listed, has_access_times)
             .map(|archive| SnapshotArchive { oldest_file: self.census.oldest_file, ..archive });
+        let paths = self.census.paths.take();
         let (mut census, volatile_bytes) = std::mem::take(&mut self.census).finish().filter(|_| is_complete).unzip();
         let has_encrypted_names = self.has_encrypted_content || packaging.is_encrypted();
         census.iter_mut().for_each(|census| census.is_confidential = has_encrypted_names);
         Facts {
             census: census.map(Box::new),
             profile: self.profile.take().filter(|_| is_complete).map(|taker| Box::new(taker.finish())),
+            paths,
             volatile_bytes,
             packaging: Some(packaging),
             link: if omits_files { ChainLink::Incremental } else { ChainLink::Full },

@@ -156,7 +156,7 @@ pub use split::are_separate_archives;
 pub use split::{
     detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
 };
-pub use survey::{ClusterObjects, Overview, SizedPath, SurveyRequest};
+pub use survey::{BackupSurvey, ClusterObjects, Overview, SizedPath, SurveyRequest};
 pub use unchanged::WithUnchanged;
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the

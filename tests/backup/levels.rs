@@ -70,6 +70,113 @@ fn a_backup_with_newer_keeps_its_full_backup() {
     assert_eq!(run(&site, "archives").lines().count(), 1);
 }
 
+/// A site with mostly old files.
+fn old_site() -> Shell {
+    let site = site();
+    site.ok("for n in 1 2 3 4 5 6; do echo $n > app/page$n; done; touch -d '90 days ago' app/page*; sleep 0.02");
+    site
+}
+
+const EITHER_LEVEL: &str = r#"test -e stamp && since="--newer ./stamp"; tar -c $since app; touch stamp"#;
+
+#[test]
+fn one_command_can_make_full_and_incremental_backups() {
+    let site = old_site();
+    let night = format!("night -- sh -c '{EITHER_LEVEL}'");
+    let output = run(&site, &format!("seq 99999 > app/large; sleep 0.02; {night}; {night}; {night}"));
+    assert!(!output.contains("shrunk") && !output.contains("shrank"), "{output}");
+    assert_steps_restore_the_source(&site);
+
+    run(&site, &format!("rm stamp; {night}"));
+    assert_eq!(run(&site, "archives").lines().count(), 1);
+}
+
+#[test]
+fn newer_in_a_script_file_keeps_the_full_backup_but_is_not_ready() {
+    let site = old_site();
+    site.write("script", EITHER_LEVEL.as_bytes());
+    run(&site, "for n in 1 2 3; do sleep 0.02; echo $n > app/note$n; night -- sh script; done");
+    run(&site, "mkdir out; for archive in $(archives); do tar -C out -xf $archive; done; diff -r app out/app");
+    assert_eq!(audit(&site).0, 1);
+
+    run(&site, "rm stamp; night -- sh script");
+    assert_eq!((run(&site, "archives").lines().count(), audit(&site).0), (1, 0));
+}
+
+#[test]
+fn an_increment_with_most_old_files_is_not_full() {
+    let commands = ["tar -c --newer ./stamp app; touch stamp", EITHER_LEVEL];
+    for (command, change) in commands.into_iter().zip(["chmod g+w app/page* app/env", "touch app/page* app/env"]) {
+        let site = old_site();
+        let night = format!("night -- sh -c '{command}'; sleep 0.02");
+        run(&site, &format!("night -- tar -c app; touch stamp; sleep 0.02; echo 1 > app/upload; {night}"));
+        run(&site, &format!("{change}; {night}"));
+        assert_steps_restore_the_source(&site);
+    }
+}
+
+#[test]
+fn an_unchanged_directory_shows_that_a_script_has_left_out_a_file() {
+    let site = site();
+    site.write("script", EITHER_LEVEL.as_bytes());
+    run(&site, "touch -d yesterday app; for n in 1 2; do sleep 1; touch app/dumps/{a,b,c}; night -- sh script; done");
+    assert_eq!(run(&site, "archives").lines().count(), 2);
+}
+
+#[test]
+fn a_rebuilt_site_is_no_increment() {
+    let site = old_site();
+    run(
+        &site,
+        "night -- tar -c app; rm app/page*; for n in 1 2 3 4 5 6; do echo $n > app/built$n; done; night -- tar -c app",
+    );
+    assert_eq!((run(&site, "archives").lines().count(), audit(&site).0), (1, 0));
+}
+
+#[test]
+fn the_last_copy_of_a_directory_includes_its_increments() {
+    let site = old_site();
+    run(&site, "mkdir app/media; for n in 1 2 3; do echo $n > app/media/$n; done; night -- tar -c app; touch stamp");
+    run(
+        &site,
+        "sleep 0.02; echo 4 > app/media/4; night -- tar -c --newer ./stamp app; mv app/media .; night -- tar -c app",
+    );
+    run(&site, "mkdir out; for archive in $(archives); do tar -C out -xf $archive; done; diff -r media out/app/media");
+
+    run(&site, "veritar series b --expire $(archives | sed -n 2p); veritar prune b --keep-last 1");
+    assert_eq!(run(&site, "archives").lines().count(), 1);
+}
+
+#[test]
+fn differential_backups_restore_a_renamed_directory() {
+    let site = site();
+    run(&site, "mkdir app/media; seq 9 > app/media/film; night -- tar -g full -c app; mv app/media app/films");
+    run(&site, "for n in 1 2 3; do night -- sh -c 'cp full state; tar -g state -c app'; done");
+    assert_steps_restore_the_source(&site);
+}
+
+#[test]
+fn the_user_can_confirm_a_full_backup() {
+    let site = old_site();
+    run(&site, "night -- tar -c app; rm app/page* app/env; seq 99 > app/new");
+    let output = run(&site, "night -- tar -c app");
+    assert_eq!(run(&site, "archives").lines().count(), 2);
+
+    let command = output.split('`').find(|text| text.contains("--full")).unwrap();
+    run(&site, &format!("{command}; veritar audit b; night -- tar -c app"));
+    assert_eq!(run(&site, "archives").lines().count(), 1);
+}
+
+#[test]
+fn a_full_backup_with_exclusions_replaces_the_old_chain() {
+    let site = site();
+    let night = "night -- tar -g state --exclude '*.log' -c app";
+    run(&site, &format!("seq 9 > app/debug.log; {night}; {night}; rm state; {night}; {night}; rm app/debug.log"));
+    assert_eq!(run(&site, "archives").lines().count(), 2);
+    assert_steps_restore_the_source(&site);
+    run(&site, "refused veritar series b --full $(archives | tail -1)");
+}
+
 #[test]
 fn the_time_of_the_file_for_newer_shows_whether_a_run_is_missing() {
     let site = site();

@@ -19,6 +19,7 @@ mod fixture;
 mod hidden_names;
 mod images;
 mod joined_series;
+mod last_copies;
 mod levels;
 mod live_sqlite;
 mod msr;

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use veritar_core::{Finding, escaped_short, human_bytes};
-use veritar_history::ItemChoices;
-use veritar_history::document::{ArchiveRecord, Overall, is_much_smaller, usual_size};
+use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::{ItemChoices, is_much_smaller, usual_size};
 
 use crate::losses::{self, Censuses};
 use crate::part::{Part, PartKind};

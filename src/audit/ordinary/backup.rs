@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, Container, base_name_str, escaped_short, parent_path_str};
-use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall, is_representative};
-use veritar_history::{BackupTime, SeriesPosition, TimeSource, date_in, suggests_data_loss};
+use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall};
+use veritar_history::{BackupSize, BackupTime, SeriesPosition, TimeSource, date_in, suggests_data_loss};
 
 use super::copies::FileIdentity;
 use super::grouping::{File, Group, Member};
@@ -29,8 +29,8 @@ pub(crate) struct Backup {
     pub(crate) bytes: u64,
     /// The size before compression. It is only known for an intact archive.
     pub(crate) content_bytes: Option<u64>,
-    /// The size by which backups are compared. It leaves out volatile content, if that is known.
-    pub(crate) compared_bytes: Option<u64>,
+    /// The part of that size that is in caches, logs, sessions and queues.
+    volatile_bytes: Option<u64>,
     pub(crate) is_incremental: bool,
     /// Whether it counts as a full backup, but has the content of an increment.
     pub(super) has_only_new_files: bool,
@@ -179,10 +179,7 @@ impl Backup {
             path: path.to_owned(),
             record: index,
             content_bytes: (condition == Condition::Intact).then_some(content_bytes),
-            compared_bytes: facts
-                .volatile_bytes
-                .filter(|_| condition == Condition::Intact)
-                .map(|volatile| content_bytes.saturating_sub(volatile)),
+            volatile_bytes: facts.volatile_bytes,
             condition,
             may_have_lost_data: record.is_some_and(|record| record.findings.iter().any(warns_of_data_loss)),
             bad_members: record.and_then(bad_members).unwrap_or_default(),
@@ -208,6 +205,10 @@ impl Backup {
     pub(crate) fn confirmed_base(&self) -> Option<&str> {
         let recorded = self.chain.as_ref().filter(|chain| chain.is_confirmed).and_then(|chain| chain.builds_on.last());
         recorded.or(self.labelled_base.as_ref()).map(String::as_str)
+    }
+
+    pub(crate) fn size(&self) -> Option<BackupSize> {
+        Some(BackupSize::new(self.content_bytes?, self.volatile_bytes))
     }
 
     pub(crate) fn start(&self) -> Option<Timestamp> {
@@ -286,30 +287,7 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
         });
     }
     links::link_increments(&mut backups, &counted.iter().map(|member| member.file.record()).collect::<Vec<_>>());
-    if !can_compare_stable_sizes(&backups) {
-        backups.iter_mut().for_each(|backup| backup.compared_bytes = backup.content_bytes);
-    }
     backups
-}
-
-/// Whether all recent backups state their volatile content, and the rest of at least one is not negligible.
-fn can_compare_stable_sizes(backups: &[Backup]) -> bool {
-    /// A smaller size has become the usual one within this many nightly backups.
-    const RECENT_BACKUPS: usize = 40;
-    let recent = || {
-        backups
-            .iter()
-            .rev()
-            .filter(|backup| backup.content_bytes.is_some() && !backup.is_incremental)
-            .take(RECENT_BACKUPS)
-    };
-    let largest = recent()
-        .map(|backup| backup.compared_bytes)
-        .max()
-        .flatten()
-        .zip(recent().filter_map(|backup| backup.content_bytes).max());
-    recent().all(|backup| backup.compared_bytes.is_some())
-        && largest.is_some_and(|(stable, content)| is_representative(stable, content))
 }
 
 /// Returns the size of the content. The accounts of a zip file have the sizes of its members after compression.

@@ -84,7 +84,7 @@ fn dispensable_in(
         backup.record.iter().for_each(|index| _ = dispensable.remove(index));
     }
     // A size that has collapsed never becomes the usual one, so the backups that show the usual size are kept.
-    let newest_full = backups.iter().rposition(|backup| !backup.is_incremental && backup.compared_bytes.is_some());
+    let newest_full = backups.iter().rposition(|backup| !backup.is_incremental && backup.content_bytes.is_some());
     if let Some(decline) = newest_full.and_then(|newest| trends::sizes(backups).declines.remove(&newest)) {
         let usual = backups.iter().take(decline.last_usual + 1).rev().take(KEPT_BACKUPS);
         usual.filter_map(candidate).for_each(|index| _ = dispensable.remove(&index));

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use veritar_archive::FileName;
 use veritar_core::base_name_str;
-use veritar_history::document::{ArchiveRecord, is_much_smaller};
-use veritar_history::{Grouping, intended_path, split_suffix, words_of};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{Grouping, intended_path, is_much_smaller, split_suffix, words_of};
 use veritar_io::ArchivePath;
 use veritar_verify::FoundArchives;
 

@@ -9,15 +9,12 @@ use std::collections::BTreeSet;
 use veritar_core::base_name_str;
 use veritar_core::code::{self, Severity};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{ChainLink, Facts, Level, Profile, date_in};
+use veritar_history::{ChainLink, DatedSample, Facts, Level, PathSample, Profile, date_in};
 
 use super::grouping::{Group, Member};
 use crate::options::AuditOptions;
 
 const DAY: i64 = 24 * 60 * 60;
-
-/// Even the increments of a monthly cycle have few files that are older than this.
-const LONGEST_CYCLE: i64 = 35 * DAY;
 
 /// A full backup has at least this many times as many files as a run changes.
 const FULL_FACTOR: u64 = 3;
@@ -55,6 +52,12 @@ impl<'a> Content<'a> {
         has_lasting_files
             && overlap.missing > overlap.unchanged
             && !self.profile.sample.is_mostly_older_than(full.time - DAY)
+    }
+
+    fn is_full(self, last_full: Option<Self>) -> bool {
+        let earlier = last_full.map(|full| (PathSample::from(full.profile), full.time));
+        let earlier = earlier.as_ref().map(|(sample, time)| DatedSample { sample, time: *time });
+        DatedSample { sample: &self.profile.into(), time: self.time }.is_full(earlier)
     }
 
     /// Whether this has all files of `full`, or most of those that have not changed.
@@ -98,12 +101,10 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
         let has_own_sign = is_named_so || is_labelled_so || (has_only_changes && !has_receipt);
         let shows_all_files = |content: Content<'_>| match last_full {
             None if is_named_so && member.dated.has_level_after_date => false,
-            Some(full) => content.repeats(full),
-            None => {
-                content.has_files_older_than(LONGEST_CYCLE)
-                    || (!has_own_sign && content.is_too_large_for_changes(later))
-            }
+            Some(_) => content.is_full(last_full),
+            None => content.is_full(None) || (!has_own_sign && content.is_too_large_for_changes(later)),
         };
+        let looks_incremental = member.file.describe().receipt.is_some_and(|receipt| receipt.looks_incremental);
         let has_members = record.is_some_and(|record| !record.packaging().is_single_file());
 
         let extent = match recorded_extent(member, has_levels, options) {
@@ -117,6 +118,7 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
                     Extent::Incremental
                 }
             }
+            None if looks_incremental => Extent::OnlyNewFiles,
             None if content.zip(last_full).is_some_and(|(own, full)| own.has_only_changes_since(full)) => {
                 Extent::OnlyNewFiles
             }
@@ -147,6 +149,7 @@ fn recorded_extent(member: &Member<'_>, has_levels: bool, options: &AuditOptions
     let is_incremental = match is_declared_full.then_some(Level::Full).or(member.dated.level) {
         // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
         _ if chain.is_some_and(|chain| chain.snapshot.is_some()) => is_incremental_by_receipt,
+        _ if facts.link == ChainLink::Incremental && chain.is_some_and(|chain| !chain.is_incremental) => false,
         Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
         _ if facts.link == ChainLink::Incremental || is_incremental_by_receipt => true,
         // A listing does not show the files that tar was given by name.

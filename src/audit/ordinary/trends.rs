@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::LayerFormat;
-use veritar_history::document::{ArchiveRecord, is_much_smaller, usual_size};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{BackupSize, is_much_smaller, usual_size};
 
 use super::backup::Backup;
 
@@ -51,9 +52,9 @@ pub(super) struct Trend {
     pub(super) settled: Option<Decline>,
 }
 
-struct Sample {
+struct Sample<T> {
     position: usize,
-    value: u64,
+    value: T,
     time: Option<Timestamp>,
 }
 
@@ -63,9 +64,13 @@ pub(super) fn sizes(backups: &[Backup]) -> Trend {
     let samples = full.filter_map(|(position, backup)| {
         // Without a time, the size of what may be an increment never becomes the usual one.
         let time = backup.start().filter(|_| !backup.has_only_new_files);
-        Some(Sample { position, value: backup.compared_bytes?, time })
+        Some(Sample { position, value: backup.size()?, time })
     });
-    follow(samples, is_much_smaller)
+    follow(samples, shrinkage)
+}
+
+fn shrinkage(size: BackupSize, earlier: &[BackupSize]) -> Option<(u64, u64)> {
+    size.change_since(BackupSize::usual(earlier)?).shrinkage()
 }
 
 /// Compares the file size of the first intact full backup with those of the backups before it, whose content is
@@ -81,8 +86,12 @@ pub(super) fn file_size_of_first(backups: &[Backup]) -> Option<(usize, Decline)>
 /// Compares the file size of the newest backup with those of the others, for files that cannot be read.
 pub(super) fn file_size_of_newest(backups: &[Backup]) -> Option<Decline> {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
-    let samples = full.map(|(position, backup)| Sample { position, value: backup.bytes, time: backup.start() });
-    follow(samples, is_much_smaller).declines.remove(&backups.len().checked_sub(1)?)
+    let samples = full.map(|(position, backup)| Sample {
+        position,
+        value: BackupSize::new(backup.bytes, None),
+        time: backup.start(),
+    });
+    follow(samples, shrinkage).declines.remove(&backups.len().checked_sub(1)?)
 }
 
 /// Follows the compression ratio of the backups that are compressed in the same way as `newest`.
@@ -104,7 +113,7 @@ pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[Arch
             samples.push(Sample { position, value, time: backup.start() });
         }
     }
-    follow(samples.into_iter(), has_collapsed)
+    follow(samples.into_iter(), collapse)
 }
 
 /// Returns the compression formats of an archive, including the one inside OpenPGP.
@@ -119,20 +128,26 @@ fn compressions(record: &ArchiveRecord) -> Vec<&str> {
     names.collect()
 }
 
-fn has_collapsed(ratio: u64, usual: u64) -> bool {
+fn collapse(ratio: u64, earlier: &[u64]) -> Option<(u64, u64)> {
+    let usual = usual_size(earlier)?;
     let is_all_encrypted = ratio < INCOMPRESSIBLE && usual >= COMPRESSIBLE;
-    is_all_encrypted || (ratio < HALF_ENCRYPTED && is_much_smaller(ratio, usual))
+    let has_collapsed = is_all_encrypted || (ratio < HALF_ENCRYPTED && is_much_smaller(ratio, usual));
+    has_collapsed.then_some((ratio, usual))
 }
 
-fn follow(samples: impl Iterator<Item = Sample>, has_dropped: fn(u64, u64) -> bool) -> Trend {
+/// `find_drop` compares a value with the usual ones. If it has dropped, it returns the two numbers that show it.
+fn follow<T: Copy>(
+    samples: impl Iterator<Item = Sample<T>>,
+    find_drop: impl Fn(T, &[T]) -> Option<(u64, u64)>,
+) -> Trend {
     let mut trend = Trend::default();
-    let mut usual_values: Vec<u64> = Vec::new();
+    let mut usual_values: Vec<T> = Vec::new();
     let mut last_usual = 0;
     // These are the times of the backups since `last_usual`.
     let mut low_times: Vec<Option<Timestamp>> = Vec::new();
 
     for Sample { position, value, time } in samples {
-        if let Some(usual) = usual_size(&usual_values).filter(|usual| has_dropped(value, *usual)) {
+        if let Some((value, usual)) = find_drop(value, &usual_values) {
             let decline = Decline { value, usual, last_usual };
             low_times.push(time);
             if !has_settled(decline, &low_times) {

@@ -77,7 +77,11 @@ struct PreparedPath {
 
 impl CommandBackup {
     /// Creates the backup with these options.
-    pub fn new(options: CommandOptions) -> Self {
+    pub fn new(mut options: CommandOptions) -> Self {
+        // Database clients take the character set of their output from the locale.
+        if let Some(command) = &mut options.command {
+            command.keeps_locale = true;
+        }
         Self { options, selection: FileSelection::default(), cleanup: Cleanup::default(), prepared: None }
     }
 
@@ -192,11 +196,13 @@ impl Product for CommandBackup {
             let words = [&command.program].into_iter().chain(&command.args);
             let line = CommandLine::of_words(words.map(|word| word.to_string_lossy().into_owned()).collect());
             line.add_exclusions_to(&mut scope);
+            scope.set_command(&command.describe());
             // A word that names nothing here is meant for a shell, or for another machine.
             for operand in line.tar_operands().iter().filter(|operand| product_file::exists(operand)) {
                 scope.add_path(absolute(operand).as_os_str().as_encoded_bytes());
             }
             inspection.incremental_mode = line.incremental_mode();
+            inspection.newer_than = line.only_date();
         }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));

@@ -11,6 +11,9 @@ use veritar_history::document::Scope;
 /// The short options of GNU tar that take a value.
 const OPTIONS_WITH_VALUE: &str = "bCfFgHIKLNTVX";
 
+/// Another name of `--newer`.
+const AFTER_DATE: &str = "--after-date";
+
 /// The options of tar, rsync and the dump programs whose value names what is left out.
 const EXCLUSIONS: [&str; 7] = [
     "--exclude",
@@ -28,7 +31,7 @@ const OMITTING_FLAGS: [&str; 4] = ["--data-only", "--no-data", "--schema-only", 
 /// The way in which a command makes incremental backups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IncrementalMode {
-    /// tar leaves out the files that are older than a date. The path is known if the time of one file gives that date.
+    /// tar may leave out the files that are older than a date. The path is known if the time of one file is that date.
     Newer(Option<PathBuf>),
     /// tar starts a new snapshot file, so the archive is a full backup.
     LevelZero,
@@ -66,13 +69,41 @@ impl CommandLine {
             }
         }
         match (&dates[..], &snapshots[..]) {
-            ([], []) => None,
+            ([], []) => self.mentions_newer().then_some(IncrementalMode::Newer(None)),
             ([date], _) if date.starts_with(['/', '.']) => Some(IncrementalMode::Newer(self.if_mentioned_once(date))),
             ([_, ..], _) => Some(IncrementalMode::Newer(None)),
             ([], [path]) if is_level_zero || *path == "/dev/null" => Some(IncrementalMode::LevelZero),
             ([], [path]) => Some(IncrementalMode::Snapshot(self.if_mentioned_once(path))),
             ([], _) => Some(IncrementalMode::Snapshot(None)),
         }
+    }
+
+    /// Returns the value of `--newer`, if the command runs only one tar, and always gives it that option.
+    pub(crate) fn only_date(&self) -> Option<String> {
+        let mut tars = self.0.iter().filter(|words| words.iter().any(|word| is_tar(word)));
+        let (Some(words), None) = (tars.next(), tars.next()) else { return None };
+        tar_arguments(words).into_iter().find_map(|argument| match argument {
+            TarArgument::Newer(date) => Some(date.to_owned()),
+            _ => None,
+        })
+    }
+
+    /// Whether `--newer` stands anywhere, such as after a substitution, in a variable, or among a script's arguments.
+    fn mentions_newer(&self) -> bool {
+        let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && letter != '-';
+        let has_option = |words: &[String], is_wanted: fn(&str) -> bool| {
+            words.iter().flat_map(|word| word.split(is_separator)).any(is_wanted)
+        };
+        // Other programs have `-N` too, so it only counts among words that no program begins.
+        let has_no_program = |words: &[String]| {
+            let first_option = words.iter().position(|word| word.starts_with('-') || word.contains("=-"));
+            first_option == Some(0)
+        };
+        let has_tar = self.0.iter().flatten().any(|word| is_tar(word));
+        self.0.iter().any(|words| {
+            has_option(words, |name| is_newer_option(name) && (name.starts_with("--newer") || name == AFTER_DATE))
+                || (has_tar && has_no_program(words) && has_option(words, |name| name == "-N" || is_newer_option(name)))
+        })
     }
 
     /// Another mention may delete or replace the file before tar reads it.
@@ -158,6 +189,12 @@ enum TarArgument<'a> {
     Operand(&'a str),
 }
 
+/// GNU tar accepts each abbreviation that is not ambiguous.
+fn is_newer_option(name: &str) -> bool {
+    let abbreviates = |option: &str, shortest: &str| option.starts_with(name) && name.starts_with(shortest);
+    abbreviates("--newer-mtime", "--newer") || abbreviates(AFTER_DATE, "--af")
+}
+
 fn is_tar(word: &str) -> bool {
     !word.contains(char::is_whitespace) && matches!(base_name_str(word), "tar" | "gtar" | "gnutar" | "bsdtar")
 }
@@ -188,7 +225,7 @@ fn tar_arguments(words: &[String]) -> Vec<TarArgument<'_>> {
             // GNU tar accepts abbreviations.
             match name {
                 _ if name.starts_with("--listed") => arguments.extend(value().map(TarArgument::Snapshot)),
-                _ if name.starts_with("--newer") || name.starts_with("--after") => {
+                _ if name.starts_with("--newer") || is_newer_option(name) => {
                     arguments.extend(value().map(TarArgument::Newer));
                 }
                 "--directory" => arguments.extend(value().map(TarArgument::Directory)),
@@ -240,7 +277,7 @@ mod tests {
     #[test]
     fn each_style_of_options_is_read() {
         let known = |path: &str| Some(IncrementalMode::Snapshot(Some(path.into())));
-        let cases: [(&[&str], _); 16] = [
+        let cases: [(&[&str], _); 22] = [
             (&["tar", "-g", "state", "-c", "app"], known("state")),
             (&["/bin/tar", "-czg/var/state", "app"], known("/var/state")),
             (&["tar", "cfg", "-", "state", "app"], known("state")),
@@ -252,6 +289,12 @@ mod tests {
             (&["tar", "-g", "/dev/null", "-c", "app"], Some(IncrementalMode::LevelZero)),
             (&["tar", "-c", "--newer-mtime=2 days ago", "app"], Some(IncrementalMode::Newer(None))),
             (&["ssh", "host", "tar -cN ./stamp app"], Some(IncrementalMode::Newer(Some("./stamp".into())))),
+            (&["tar", "-c", "--af", "yesterday", "app"], Some(IncrementalMode::Newer(None))),
+            (&["sh", "-c", "tar -c -V $(date +%F) -N ./stamp app"], Some(IncrementalMode::Newer(None))),
+            (&["sh", "-c", "since='--newer ./stamp'; tar -c $since app"], Some(IncrementalMode::Newer(None))),
+            (&["sh", "-c", "tar -c ${last:+--newer=$last} app"], Some(IncrementalMode::Newer(None))),
+            (&["sh", "-c", "PGHOST=db pg_dump -N logs -f app/db.sql; tar -c app"], None),
+            (&["sh", "-c", "git log --after 2026 > app/changes; tar -c app"], None),
             (&["tar", "-cflog", "app"], None),
             (&["tar", "-C", "-g", "-c", "app"], None),
             (&["tar", "-c", "--", "-g", "app"], None),

@@ -1,11 +1,13 @@
 //! Decides whether a backup is full or incremental, and which archive it builds on.
 //!
-//! A job is incremental if its command says so, or if tar has left its signs in the archive or in an inner one. An
-//! archive of such a job is only full with evidence. Its directory listings are not enough, because tar leaves out an
-//! unchanged file that it was given by name without listing it. The best evidence is tar's *snapshot file*: tar makes a
-//! full backup if that file is missing, and otherwise builds on the run that wrote it.
+//! A job may be incremental if its command says so, if tar has left its signs in the archive or in an inner one, or if
+//! an archive has only new files. An archive of such a job is only full with evidence. Its directory listings are not
+//! enough, because tar leaves out an unchanged file that it was given by name without listing it. The best evidence is
+//! tar's *snapshot file*: tar makes a full backup if that file is missing, and otherwise builds on the run that wrote
+//! it. With `--newer`, only the files themselves are evidence.
 
 mod command_line;
+mod content;
 
 pub(crate) use command_line::CommandLine;
 pub use command_line::IncrementalMode;
@@ -13,7 +15,9 @@ pub use command_line::IncrementalMode;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code;
 use veritar_history::document::{ChainPosition, Receipt};
-use veritar_history::{ChainLink, Facts, InnerSnapshotArchive, SnapshotArchive};
+use veritar_history::{ChainLink, DatedSample, Facts, InnerSnapshotArchive, SnapshotArchive};
+
+use content::Content;
 
 /// A script normally touches the file for `tar --newer` this soon after its backup.
 const PROMPT_TOUCH: SignedDuration = SignedDuration::from_secs(2);
@@ -39,8 +43,14 @@ pub struct LevelEvidence<'a> {
     pub snapshot: Option<&'a SnapshotChange>,
     /// The time of the file that `tar --newer` was given, and the time at which the run began.
     pub period: Option<(Timestamp, Timestamp)>,
+    /// The date that tar has certainly got with `--newer`, if it is known.
+    pub cutoff: Option<Timestamp>,
     /// The facts about the archive.
     pub facts: &'a Facts,
+    /// The files of the archive, if the command has written it as a tar.
+    pub files: Option<DatedSample<'a>>,
+    /// The size of its content.
+    pub content_bytes: u64,
     /// Whether the command has written the archive itself, and it has directories. With a snapshot file, tar would have
     /// listed their files.
     pub has_own_directories: bool,
@@ -59,13 +69,13 @@ pub struct EarlierBackups<'a> {
     pub load: &'a dyn Fn(&str) -> Option<Receipt>,
 }
 
-/// The level of a backup of an incremental job.
-#[derive(Debug)]
+/// The consequences of the level of a backup.
+#[derive(Debug, Default)]
 pub struct Level {
-    /// The entry for the receipt.
-    pub position: ChainPosition,
     /// Whether the archive may lack files that it does not list. Its census then proves no loss.
     pub may_omit_unlisted_files: bool,
+    /// Whether it counts as an increment, but may well be a full backup. Only the user can decide that.
+    pub is_in_doubt: bool,
 }
 
 /// Whether the run after `previous` may change tar's snapshot file.
@@ -73,52 +83,71 @@ pub(crate) fn may_be_incremental(mode: Option<&IncrementalMode>, previous: &Rece
     mode.is_some() || previous.chain.is_some() || previous.archive_facts().listing.is_some()
 }
 
-/// Returns the level of a backup, or `None` if its job is not incremental.
-pub fn find_level(evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> Option<Level> {
+/// Records the level of a backup in its `receipt`, if its job may be incremental.
+pub fn record_level<'a>(receipt: &mut Receipt, evidence: &LevelEvidence<'a>, earlier: &EarlierBackups<'a>) -> Level {
     let previous = earlier.of_job.last().copied();
     let inner = inner_archives(evidence, previous);
     let tars: Vec<SnapshotArchive> =
         evidence.facts.snapshot_archive.into_iter().chain(inner.iter().map(|archive| archive.content)).collect();
-    if evidence.mode.is_none() && tars.is_empty() {
-        return None;
+    if let Some(files) = evidence.files {
+        let paths = receipt.paths.insert(Box::new(files.sample.clone()));
+        paths.previous_backup = previous.map(|previous| previous.created.as_second());
     }
+    let content = Content::of(evidence, earlier);
+    if evidence.mode.is_none() && tars.is_empty() {
+        receipt.possible_chain = content.and_then(|content| content.possible_position());
+        return Level { may_omit_unlisted_files: false, is_in_doubt: receipt.looks_incremental() };
+    }
+    let content = content.filter(|content| !content.has_new_inner_archive());
+    let has_all_files = content.as_ref().is_some_and(Content::is_full);
+    let uses_newer = matches!(evidence.mode, Some(IncrementalMode::Newer(_)));
 
     let predecessor = Predecessor::find(evidence, earlier);
     let unlisted_files = tars.iter().map(|tar| tar.unlisted_files).fold(0, u64::saturating_add);
     let has_new_snapshot = evidence.mode == Some(&IncrementalMode::LevelZero)
         || evidence.snapshot.is_some_and(|snapshot| snapshot.before.is_none());
-    let has_unchanged_file = || {
-        let oldest = tars.iter().map(|tar| tar.oldest_file).max().flatten();
-        previous.is_none_or(|previous| oldest.is_some_and(|oldest| oldest < previous.created.as_second()))
-    };
+    let oldest_file = tars.iter().map(|tar| tar.oldest_file).max().flatten().unwrap_or(i64::MAX);
+    let previous_time = previous.map(|previous| previous.created.as_second());
     let has_all_unlisted_files = match evidence.mode {
-        Some(IncrementalMode::Newer(_)) => false,
+        Some(IncrementalMode::Newer(_)) => has_all_files,
         _ if has_new_snapshot => true,
         _ if tars.is_empty() => evidence.has_own_directories,
         _ if unlisted_files == 0 && predecessor.unlisted_files == 0 => true,
         _ if evidence.snapshot.is_some() => false,
         // An increment can also have as many files, if they are new. But it has none that is unchanged.
-        _ => unlisted_files >= predecessor.unlisted_files && has_unchanged_file(),
+        _ => unlisted_files >= predecessor.unlisted_files && previous_time.is_none_or(|time| oldest_file < time),
     };
     let inner_increment = inner.iter().find(|archive| archive.lacks_full_backup).map(|archive| archive.modified);
     let lists_unchanged_files = evidence.facts.link != ChainLink::Full || inner_increment.is_some();
 
+    // A full backup lists the excluded files as unchanged. A script may put a snapshot file in place after veritar has
+    // looked, so the files must agree.
+    let only_excludes_files = if has_new_snapshot {
+        has_all_files || previous_time.is_none_or(|time| oldest_file <= time)
+    } else {
+        has_all_files && evidence.snapshot.is_none() && content.as_ref().is_some_and(Content::has_exclusions)
+    };
+    let is_full = has_all_unlisted_files && (only_excludes_files || !lists_unchanged_files);
+    let doubtful = content.filter(|content| !is_full && evidence.snapshot.is_none() && content.has_mostly_old_files());
+    let earlier_base = if uses_newer { doubtful.as_ref().and_then(Content::base_of_repeated) } else { None };
+
     let snapshot = evidence.snapshot.map(|snapshot| snapshot.after.clone());
-    // With a new snapshot file, the files that tar lists as unchanged have been excluded.
-    let position = if has_all_unlisted_files && (has_new_snapshot || !lists_unchanged_files) {
+    let position = if is_full {
         ChainPosition { snapshot, unlisted_files, ..ChainPosition::default() }
     } else {
         ChainPosition {
             is_incremental: true,
-            builds_on: predecessor.archives,
-            is_confirmed: predecessor.is_confirmed,
+            skips_predecessor: earlier_base.is_some(),
+            is_confirmed: predecessor.is_confirmed || earlier_base.is_some(),
+            builds_on: earlier_base.unwrap_or(predecessor.archives),
             gap_after: predecessor.gap_after,
             snapshot,
             unlisted_files: unlisted_files.max(predecessor.unlisted_files),
             inner_increment: inner_increment.or(inner.first().map(|archive| archive.modified)),
         }
     };
-    Some(Level { position, may_omit_unlisted_files: !has_all_unlisted_files })
+    receipt.chain = Some(position);
+    Level { may_omit_unlisted_files: !has_all_unlisted_files, is_in_doubt: doubtful.is_some() }
 }
 
 /// Returns the inner archives that the job has written for this backup. An old increment that merely lies among the
@@ -168,8 +197,10 @@ impl Predecessor {
         }
 
         let Some(previous) = earlier.of_job.last() else { return Self::default() };
-        let mut predecessor =
-            if previous.job.is_none() { Self::of_earlier_release(earlier) } else { Self::of(previous) };
+        // An earlier release may also have overlooked the option in the command.
+        let has_overlooked_newer = || (earlier.load)(&previous.archive).is_some_and(|receipt| ran_with_newer(&receipt));
+        let lacks_level = previous.job.is_none() || (previous.chain.is_none() && has_overlooked_newer());
+        let mut predecessor = if lacks_level { Self::of_earlier_release(earlier) } else { Self::of(previous) };
         let has_foreign_snapshot = used_snapshot.is_some() && left_snapshot(previous).is_some();
         let has_gap = match evidence.period {
             Some(period) => begins_after(previous, period, evidence.follows_failed_run),
@@ -196,8 +227,7 @@ impl Predecessor {
     fn of_earlier_release(earlier: &EarlierBackups<'_>) -> Self {
         let unlisted_if_full = |receipt: &&Receipt| {
             let receipt = (earlier.load)(&receipt.archive).filter(|receipt| !receipt.may_be_incremental())?;
-            let mut modes = receipt.ran.iter().map(|ran| CommandLine::of_script(&ran.command).incremental_mode());
-            if modes.any(|mode| matches!(mode, Some(IncrementalMode::Newer(_)))) {
+            if ran_with_newer(&receipt) {
                 return None;
             }
             let report = receipt.archive_report()?;
@@ -217,4 +247,9 @@ impl Predecessor {
             ..Self::default()
         }
     }
+}
+
+fn ran_with_newer(receipt: &Receipt) -> bool {
+    let mut modes = receipt.ran.iter().map(|ran| CommandLine::of_script(&ran.command).incremental_mode());
+    modes.any(|mode| matches!(mode, Some(IncrementalMode::Newer(_))))
 }

@@ -1,12 +1,13 @@
 //! Collects the evidence for the [level](crate::level) of a backup while it runs, and warns about its chain.
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::counted_as;
-use veritar_history::document::Receipt;
+use veritar_core::{Container, counted_as, shell_quoted};
+use veritar_history::DatedSample;
+use veritar_history::document::{ChainPosition, Receipt};
 use veritar_verify::Verification;
 
 use super::snapshot::SnapshotFile;
-use crate::level::{EarlierBackups, IncrementalMode, LevelEvidence, find_level, may_be_incremental};
+use crate::level::{EarlierBackups, IncrementalMode, LevelEvidence, may_be_incremental, record_level};
 use crate::product::Inspection;
 use crate::publish::{Expired, PublishError, TargetDirectory};
 use crate::series::JoinedSeries;
@@ -23,6 +24,8 @@ pub(super) struct ChainWatch {
     snapshot: Option<SnapshotFile>,
     /// The time of the file that `tar --newer` is given.
     newer_than: Option<Timestamp>,
+    /// See [`LevelEvidence::cutoff`].
+    cutoff: Option<Timestamp>,
     /// The archive whose marker this run removes if it succeeds.
     marked_archive: Option<String>,
     follows_failed_run: bool,
@@ -54,7 +57,8 @@ impl ChainWatch {
             }
             _ => None,
         };
-        let mut watch = Self { mode, snapshot, newer_than, marked_archive: None, follows_failed_run: false };
+        let cutoff = inspection.newer_than.as_ref().and_then(|date| newer_than.or_else(|| start_of_day(date)));
+        let mut watch = Self { mode, snapshot, newer_than, cutoff, marked_archive: None, follows_failed_run: false };
         let previous = series.peers(receipt).pop();
         if let Some(previous) = previous.filter(|previous| may_be_incremental(watch.mode.as_ref(), previous)) {
             watch.follows_failed_run = directory.mark_run_after(&previous.archive)?;
@@ -79,22 +83,38 @@ impl ChainWatch {
             return CensusUse::Compare;
         }
         let snapshot = self.snapshot.as_ref().and_then(SnapshotFile::after_run);
+        let is_own_tar = !is_packed && verified.packaging().container == Some(Container::Tar);
+        let sample = if is_own_tar { verified.facts.paths.as_deref() } else { None };
         let evidence = LevelEvidence {
+            files: sample.map(|sample| DatedSample { sample, time: receipt.created.as_second() }),
+            content_bytes: verified.totals.map_or(0, |totals| totals.payload_bytes),
             mode: self.mode.as_ref(),
             snapshot: snapshot.as_ref(),
             period: self.newer_than.map(|start| (start, receipt.created)),
+            cutoff: self.cutoff,
             facts: &verified.facts,
             has_own_directories: !is_packed && verified.inventory.directories > 0,
             follows_failed_run: self.follows_failed_run,
         };
         let load = |archive: &str| directory.full_receipt(archive);
         let earlier = EarlierBackups { of_job: &series.peers(receipt), of_series: &series.receipts, load: &load };
-        let Some(level) = find_level(&evidence, &earlier) else { return CensusUse::Compare };
+        let level = record_level(receipt, &evidence, &earlier);
 
-        if let Some(gap) = level.position.describe_gap() {
+        if let Some(gap) = receipt.chain.as_ref().and_then(ChainPosition::describe_gap) {
             receipt.add_warning(format!("{gap}; make a full backup: {START_CHAIN}"));
         }
-        receipt.chain = Some(level.position);
+        if receipt.looks_incremental() {
+            receipt.add_warning(format!(
+                "this archive lacks the old files of the last full backup, so it does not replace that one; check \
+                 that the source is mounted; if the job makes increments, put tar's --newer into the command; {}",
+                confirmation(receipt, directory)
+            ));
+        } else if level.is_in_doubt {
+            receipt.add_warning(format!(
+                "this archive has mostly old files, but counts as an increment because it may lack others; {}",
+                confirmation(receipt, directory)
+            ));
+        }
         if level.may_omit_unlisted_files { CensusUse::Ignore } else { CensusUse::Compare }
     }
 
@@ -108,25 +128,42 @@ impl ChainWatch {
 
 /// Says in `receipt` that archives have expired, and wait for the next full backup. That is normal within a chain, so
 /// it is only a warning if the last full backup is old, or if there is none.
-pub(super) fn report_waiting_archives(receipt: &mut Receipt, expired: &Expired, series: &JoinedSeries) {
+pub(super) fn report_waiting_archives(
+    receipt: &mut Receipt,
+    expired: &Expired,
+    series: &JoinedSeries,
+    directory: &TargetDirectory,
+) {
     let waiting = expired.kept_for_increments();
-    if waiting == 0 || !receipt.is_incremental() {
+    if waiting == 0 {
         return;
     }
     let archives = counted_as(waiting, "expired archive waits", "expired archives wait");
-    receipt.add_fact(Receipt::RETENTION_FACT, format!("{archives} for a newer full backup"));
-
     let peers = series.peers(receipt);
     let last_full = peers.iter().rfind(|earlier| !earlier.may_be_incremental());
-    if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
-        let begins_chain = |receipt: &Receipt| receipt.chain.as_ref().is_some_and(|chain| !chain.is_incremental);
-        let has_exclusions = peers.iter().any(|earlier| begins_chain(earlier) && earlier.is_incremental());
-        receipt.add_warning(if has_exclusions || begins_chain(receipt) {
-            "no archive is deleted, because tar lists excluded files as unchanged even in a full backup; delete old \
-             chains and their receipts yourself"
-                .to_owned()
-        } else {
-            format!("no archive is deleted, because the series has no recent full backup; {START_CHAIN}")
-        });
+    let is_waiting = |full: &&Receipt| expired.beyond_policy.iter().any(|kept| kept.archive == full.archive);
+    let needs_full_backup = receipt.may_be_incremental() && last_full.is_none_or(is_waiting);
+    let event = if needs_full_backup { "a newer full backup" } else { "the rest of the chain to go" };
+    receipt.add_fact(Receipt::RETENTION_FACT, format!("{archives} for {event}"));
+    if !receipt.may_be_incremental() {
+        return;
     }
+
+    if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
+        receipt.add_warning(format!(
+            "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; if you know that an \
+             archive is full, run `veritar series {} --full ARCHIVE`",
+            shell_quoted(&directory.path().to_string_lossy())
+        ));
+    }
+}
+
+/// Says how the user can state that the archive of `receipt` is a full backup.
+fn confirmation(receipt: &Receipt, directory: &TargetDirectory) -> String {
+    let [directory, archive] = [&*directory.path().to_string_lossy(), &receipt.archive].map(shell_quoted);
+    format!("if it is a full backup, run `veritar series {directory} --full {archive}`")
+}
+
+fn start_of_day(date: &str) -> Option<Timestamp> {
+    jiff::tz::Offset::UTC.to_timestamp(date.parse::<jiff::civil::Date>().ok()?.into()).ok()
 }

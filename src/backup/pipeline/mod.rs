@@ -259,13 +259,14 @@ fn run(
     result: &mut BackupResult,
 ) {
     let InspectedBackup { directory, series, pruner, inspection: Inspection { format, named_paths, .. } } = inspected;
-    let PreparedBackup { mut archive, writer, encoding, verified, verify, chain, .. } = prepared;
+    let PreparedBackup { mut archive, writer, encoding, verified, verify, survey, chain, .. } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
     let stream_options = StreamOptions {
         name: &name,
         created,
         named_paths,
+        survey,
         verified,
         encoding: &encoding,
         verify: &verify,
@@ -297,6 +298,7 @@ fn run(
         result.finish_receipt(context);
         if let Some(outcome) = &result.outcome {
             let receipt = &mut result.receipt;
+            succession::join_job_of_dump(receipt, outcome, series, options);
             let census_use = chain.record_level(receipt, outcome, is_packed, series, directory);
             if let Some(totals) = outcome.totals {
                 receipt.set_content_bytes(totals.payload_bytes);
@@ -311,10 +313,13 @@ fn run(
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
         let predicted = pruner.predict_after(&assume_passed(&result.receipt, series));
-        report_waiting_archives(&mut result.receipt, &predicted, series);
+        report_waiting_archives(&mut result.receipt, &predicted, series, directory);
         for warning in predicted.all_warnings() {
             result.receipt.add_warning(warning);
         }
+        // The links of a chain are only counted, because each receipt would otherwise repeat all of them.
+        result.receipt.kept_beyond_policy = predicted.beyond_policy;
+        result.receipt.kept_beyond_policy.retain(|kept| kept.option.is_some());
     }
 
     if let Err(stopped) = context.check_stop() {

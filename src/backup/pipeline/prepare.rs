@@ -4,7 +4,7 @@
 
 use veritar_core::escaped_short;
 use veritar_history::document::{Receipt, VerifiedBytes};
-use veritar_verify::{HashAlgorithms, VerifyOptions};
+use veritar_verify::{BackupSurvey, HashAlgorithms, VerifyOptions};
 
 use super::chain::ChainWatch;
 use super::succession::{assume_passed, identify_secrets, latest_good};
@@ -12,6 +12,7 @@ use super::{BackupOptions, BackupResult, InspectedBackup};
 use crate::context::BackupContext;
 use crate::encrypt::{ArchiveEncoding, Compression};
 use crate::error::BackupError;
+use crate::level::may_be_incremental;
 use crate::product::Inspection;
 use crate::publish::{ArchiveWriter, PendingArchive, Pruner, PublishError, TargetDirectory};
 use crate::receipt::{EarlierWarnings, encoding_info};
@@ -27,6 +28,7 @@ pub(super) struct PreparedBackup {
     /// Whether the verifier reads the bytes of the file, or the bytes before encryption.
     pub(super) verified: VerifiedBytes,
     pub(super) verify: VerifyOptions,
+    pub(super) survey: BackupSurvey,
     pub(super) chain: ChainWatch,
 }
 
@@ -82,14 +84,17 @@ pub(super) fn prepare(
     receipt.sealed = Some(encoding_info(&encoding, inspection.format));
     receipt.set_verified(verified);
 
+    let mut survey = BackupSurvey::default();
     if verify.previous_bytes.is_none()
         && let Some(previous) = latest_comparable(receipt, series, pruner)
     {
         verify.previous_bytes = receipt.comparable_bytes(previous);
+        survey.previous_size = previous.size();
+        survey.may_be_incremental = may_be_incremental(inspection.incremental_mode.as_ref(), previous);
         receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
     }
     let chain = ChainWatch::begin(receipt, inspection, series, directory)?;
-    Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify, chain })
+    Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify, survey, chain })
 }
 
 /// Returns the size of `bytes` if they compress as well as the content of the `latest` archive, but no more than the

@@ -20,7 +20,7 @@ use veritar_archive::{FileName, PackError};
 use veritar_core::SecretProvider;
 use veritar_history::document::VerifiedBytes;
 use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
-use veritar_verify::{Archive, Verification, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, BackupSurvey, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
 
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
 use crate::error::BackupError;
@@ -39,6 +39,7 @@ pub(super) struct StreamOptions<'a> {
     pub(super) created: jiff::Timestamp,
     /// The paths in the archive that the user has named.
     pub(super) named_paths: &'a [Vec<u8>],
+    pub(super) survey: BackupSurvey,
     pub(super) verified: VerifiedBytes,
     pub(super) encoding: &'a ArchiveEncoding,
     pub(super) verify: &'a VerifyOptions,
@@ -68,6 +69,7 @@ pub(super) fn stream(
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
         .with_file_name(is_table.then_some("data.csv"))
         .with_named_paths(options.named_paths.to_vec())
+        .surveyed(SurveyRequest { backup: Some(options.survey), ..SurveyRequest::default() })
         .with_backup_time(options.created.as_second())
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
 

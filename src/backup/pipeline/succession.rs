@@ -3,14 +3,14 @@
 //! The *secrets* of a backup are the passphrases and keys that are needed to restore it.
 
 use veritar_core::{KnownSecrets, escaped_path, escaped_short};
-use veritar_history::document::{ChainPosition, Overall, Receipt, last_without_baseline};
+use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, last_without_baseline};
 use veritar_history::{Baseline, Census, ItemChoices};
 use veritar_verify::{Verification, verify_with_facts};
 
 use super::BackupOptions;
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::jobs::{join_job, presence_on_disk};
+use crate::jobs::{join_job, presence_on_disk, warn_about_changing_paths};
 use crate::product::Inspection;
 use crate::publish::{ArchiveCondition, Pruner, Retention, TargetDirectory};
 use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
@@ -43,8 +43,24 @@ pub(super) fn join_series(
     // may be continued by any machine, so its receipts name no machine.
     let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
-    join_job(receipt, &series, &options.retention, &presence_on_disk, &directory);
+    join_job(receipt, None, &series, &options.retention, &presence_on_disk, &directory);
+    let starts_unnamed_series = inspection.is_named_after_paths && !inspection.is_shared && series.receipts.is_empty();
+    if starts_unnamed_series && options.retention != Retention::default() {
+        warn_about_changing_paths(receipt, &history, &directory);
+    }
     Ok(series)
+}
+
+/// Puts a verified dump into the job of its database.
+pub(super) fn join_job_of_dump(
+    receipt: &mut Receipt,
+    verified: &Verification,
+    series: &JoinedSeries,
+    options: &BackupOptions,
+) {
+    if let Some(database) = DatabaseIdentity::of(receipt, verified.facts.census.as_deref()) {
+        join_job(receipt, Some(&database), series, &options.retention, &presence_on_disk, &options.target.path());
+    }
 }
 
 /// Returns the baseline after the latest good backup.
@@ -210,7 +226,7 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     let Some(latest) = latest_good(series, receipt) else { return assumed };
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
-        assumed.chain = latest.chain.as_ref().filter(|chain| chain.is_incremental).map(|_| ChainPosition {
+        assumed.chain = latest.may_be_incremental().then(|| ChainPosition {
             is_incremental: true,
             builds_on: vec![latest.archive.clone()],
             ..ChainPosition::default()

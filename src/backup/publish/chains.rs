@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use jiff::Timestamp;
-use veritar_history::document::{Receipt, is_much_smaller};
-use veritar_history::{LossEvidence, SeriesPosition, in_order};
+use veritar_history::document::Receipt;
+use veritar_history::{BackupSize, LossEvidence, SeriesPosition, SizeChange, in_order, is_much_smaller};
 
 /// The data that a newer backup must have before it can replace any archive of a chain.
 pub(super) struct Chain<'i> {
@@ -23,7 +23,8 @@ impl Chain<'_> {
     pub(super) fn has_outgrown(&self, link: &Receipt, newer: &Receipt) -> bool {
         let files = |receipt: &Receipt| Some(receipt.archive_facts().listing.as_ref()?.files());
         let has_fewer_files = files(newer).zip(files(link)).is_some_and(|(now, before)| is_much_smaller(now, before));
-        has_fewer_files && newer.content_size().is_some_and(|bytes| is_much_smaller(bytes, self.content_bytes))
+        let whole_chain = BackupSize::new(self.content_bytes, None);
+        has_fewer_files && newer.size().is_some_and(|size| size.change_since(whole_chain) != SizeChange::Usual)
     }
 }
 
@@ -66,10 +67,13 @@ pub(super) fn needed_by<'i>(kept: &BTreeSet<&str>, receipts: &[&'i Receipt]) -> 
         if is_needed {
             needed.insert(receipt.archive.as_str());
         }
-        is_next_incremental = (is_needed || kept.contains(receipt.archive.as_str())) && receipt.may_be_incremental();
+        let is_kept = is_needed || kept.contains(receipt.archive.as_str());
+        is_next_incremental = is_kept && receipt.may_need_predecessor();
         if is_next_incremental {
             hosts_in_need.insert(host);
-            named.extend(receipt.chain.iter().flat_map(|chain| &chain.builds_on));
+        }
+        if is_kept {
+            named.extend(receipt.builds_on());
         }
     }
     needed

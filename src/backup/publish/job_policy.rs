@@ -28,17 +28,23 @@ pub(super) fn keep_by_job(
 
     // The archives of the newest job have the key `None`.
     let mut positions_by_job = BTreeMap::<Option<&str>, Vec<usize>>::new();
+    let mut reasons = Vec::new();
     for (position, archive) in archives.iter().enumerate() {
         let is_own = match jobs.standing(archive, newest) {
             Standing::Same | Standing::Superseded => true,
             Standing::Awaited => decisions.acceptance_of(archive).is_some(),
             Standing::Separate => false,
         };
+        // The options of a retired job would keep its last archives for good.
+        if !is_own && decisions.archives.is_expired(&archive.archive, archive.created) {
+            reasons.push(Vec::new());
+            continue;
+        }
+        reasons.push(vec![KeepReason::OtherJob]);
         let job = archive.job.as_ref().filter(|_| !is_own).map(|job| job.id.as_str());
         positions_by_job.entry(job).or_default().push(position);
     }
 
-    let mut reasons = vec![vec![KeepReason::OtherJob]; archives.len()];
     for (job, positions) in positions_by_job {
         if job.is_some() && selection == JobSelection::Newest {
             continue;

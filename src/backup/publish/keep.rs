@@ -76,6 +76,8 @@ pub enum KeepReason {
     NeededByIncremental,
     /// The archive belongs to another job of the series, whose own options decide about it.
     OtherJob,
+    /// The archive has expired, but all newer ones are dumps of another database.
+    OtherDatabase,
     /// The archive has expired, but all newer ones leave out something that it includes.
     WiderScope,
     /// The archive has expired, but holds more than twice as much data as any newer archive that could replace it.
@@ -111,6 +113,7 @@ impl KeepReason {
             Self::Within => "--keep-within",
             Self::NeededByIncremental => "needed by an incremental backup",
             Self::OtherJob => "made by another job",
+            Self::OtherDatabase => "last dump of its database",
             Self::WiderScope => "last archive with a wider scope",
             Self::Larger => "larger",
             Self::PossibleLoss => "newer archives may have lost data",

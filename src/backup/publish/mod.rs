@@ -31,6 +31,8 @@ mod names;
 mod keep;
 mod chains;
 mod deletion_plan;
+mod witness;
+mod explanation;
 mod retention;
 mod recheck;
 mod holds;
@@ -70,7 +72,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_core::hex;
-use veritar_history::document::{Receipt, SeriesDecisions, SeriesId};
+use veritar_history::document::{ArchiveDecisions, Receipt, SeriesDecisions, SeriesId};
 use veritar_io::{ChunkStream as _, ObjectLock, ObjectUrl, ReaderStream};
 use veritar_verify::{Archive, DigestHasher, Digests, HashAlgorithms};
 
@@ -248,6 +250,10 @@ impl TargetDirectory {
         if !acceptances.is_empty() {
             let json = serde_json::to_vec_pretty(&acceptances).unwrap_or_default();
             self.files.write(SeriesDecisions::ACCEPTANCES_FILE, &json)?;
+        }
+        if decisions.archives != ArchiveDecisions::default() {
+            let json = serde_json::to_vec_pretty(&decisions.archives).unwrap_or_default();
+            self.files.write(ArchiveDecisions::FILE, &json)?;
         }
         let json = serde_json::to_vec_pretty(decisions).unwrap_or_default();
         self.files.write(SeriesDecisions::FILE, &json)

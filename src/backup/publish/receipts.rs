@@ -8,7 +8,7 @@ use std::io;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
-use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
+use veritar_history::document::{ArchiveDecisions, MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
 
 use super::files::{FileState, Files};
 use super::{PublishError, Target, names};
@@ -33,6 +33,7 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
 pub(super) fn decisions(files: &dyn Files) -> Result<SeriesDecisions, PublishError> {
     let mut decisions: SeriesDecisions = read_decisions(files, SeriesDecisions::FILE)?;
     decisions.add_acceptances(read_decisions(files, SeriesDecisions::ACCEPTANCES_FILE)?);
+    decisions.archives = read_decisions(files, ArchiveDecisions::FILE)?;
     Ok(decisions)
 }
 
@@ -90,6 +91,9 @@ impl History {
                 }
                 Err(error) => history.unreadable.push(error),
             }
+        }
+        for receipt in &mut history.receipts {
+            history.decisions.archives.apply_to(receipt);
         }
         history.receipts.sort_by_key(|receipt| (receipt.created, receipt.sequence));
         Ok(history)

@@ -13,9 +13,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use veritar_core::escaped_path;
-use veritar_history::document::{Receipt, SeriesId};
+use veritar_history::document::{KeptArchive, Receipt, SeriesId};
 
-use super::chains::chains;
 use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_at};
 use super::files::Files;
 use super::job_policy::JobSelection;
@@ -39,6 +38,8 @@ pub struct Expired {
     pub damaged: Vec<PathBuf>,
     /// Good archives that are kept, with the reasons.
     pub kept: Vec<(PathBuf, Vec<KeepReason>)>,
+    /// The kept archives that no `--keep` option keeps.
+    pub beyond_policy: Vec<KeptArchive>,
     /// Messages about all other problems: a directory that cannot be read or trusted, an archive that could not be
     /// checked or deleted, or an archive that is only kept because the newer ones may have lost data.
     pub warnings: Vec<String>,
@@ -305,22 +306,17 @@ impl Pruner {
             }
         }
 
-        for (receipt, reasons) in &plan.kept {
-            expired.kept.push((path_of(receipt), reasons.clone()));
-            let doubt = match reasons.as_slice() {
-                [KeepReason::Larger] => "all newer archives contain less than half as much data".to_owned(),
-                [KeepReason::PossibleLoss] => describe_possible_loss(receipt, plan),
-                _ => continue,
-            };
-            let files = if receipt.is_incremental() {
-                "this chain of archives and its receipts"
-            } else {
-                "this archive and its receipt"
-            };
-            expired.warnings.push(format!(
-                "{} is kept although it has expired, because {doubt}; check them, then delete {files}",
-                escaped_path(&path_of(receipt))
-            ));
+        expired.kept = plan.kept.iter().map(|(receipt, reasons)| (path_of(receipt), reasons.clone())).collect();
+        for (reason, kept) in plan.beyond_policy() {
+            // The backup that gave rise to any other reason has warned about it.
+            if matches!(reason, KeepReason::Larger | KeepReason::PossibleLoss) {
+                expired.warnings.push(format!(
+                    "{} is kept although it has expired, because {}",
+                    escaped_path(&self.files.path_of(&kept.archive)),
+                    kept.explain(&self.files.path().to_string_lossy())
+                ));
+            }
+            expired.beyond_policy.push(kept);
         }
 
         for archive in &plan.suspect {
@@ -335,17 +331,6 @@ impl Pruner {
             }
         }
         expired
-    }
-}
-
-/// Explains why the newer archives do not replace the archive of `receipt`. The newest full backup is the example.
-fn describe_possible_loss(receipt: &Receipt, plan: &DeletionPlan<'_>) -> String {
-    let kept = || plan.kept.iter().map(|(kept, _)| *kept);
-    let chains = chains(kept());
-    let own = kept().position(|kept| kept.archive == receipt.archive).and_then(|position| chains.get(position));
-    match chains.last().zip(own).and_then(|(newest, own)| newest.base.loss_evidence().further_loss(&own.losses)) {
-        Some(loss) => format!("the newer archives may have lost data ({loss})"),
-        None => "the newer archives may have lost data".to_owned(),
     }
 }
 

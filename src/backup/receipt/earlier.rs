@@ -36,7 +36,11 @@ impl EarlierWarnings {
     /// include its lost items, and the first new finding with each code. A finding is new if its code is new, or if it
     /// reports a further loss.
     pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
-        let own_warnings = receipt.warnings.iter().filter(|warning| !self.warnings.contains(*warning));
+        // A warning is not new just because its command names the new archive.
+        let is_known = |warning: &String| {
+            self.warnings.contains(warning) || self.warnings.contains(&warning.replace(&receipt.archive, &self.archive))
+        };
+        let own_warnings = receipt.warnings.iter().filter(|warning| !is_known(warning));
         let mut new: Vec<String> = own_warnings.cloned().collect();
 
         let losses = receipt.loss_evidence();

@@ -125,6 +125,7 @@ impl RecordRun for Receipt {
         self.report = outcome.cloned().map(|mut outcome| {
             // A receipt is not encrypted.
             outcome.facts.census = None;
+            outcome.facts.paths = None;
             outcome.facts.listing.iter_mut().for_each(|listing| listing.forget_names());
             report_document(&[ArchiveReport::Outcome(Box::new(outcome))])
         });

@@ -36,8 +36,11 @@ pub struct Command {
     pub program: OsString,
     /// The arguments, which every user of the machine can see.
     pub args: Vec<OsString>,
-    /// Environment variables in addition to veritar's own. `VERITAR_*` is never inherited, and `LC_ALL` is `C`.
+    /// Environment variables in addition to veritar's own. `VERITAR_*` is never inherited.
     pub env: Vec<(OsString, EnvValue)>,
+    /// Whether the program inherits the locale. Otherwise `LC_ALL` is `C`, so that veritar can read its messages.
+    #[serde(default)]
+    pub keeps_locale: bool,
     /// The content of stdin. If it is `None`, stdin is `/dev/null`.
     #[serde(skip)]
     pub stdin: Option<Secret>,
@@ -61,6 +64,7 @@ impl Command {
             program: program.into(),
             args: Vec::new(),
             env: Vec::new(),
+            keeps_locale: false,
             stdin: None,
             output: None,
             stall_timeout: DEFAULT_STALL_TIMEOUT,

@@ -4,7 +4,7 @@
 //! secret ──► stdin │ program │ stdout ──► out
 //!                  │         │ stderr ──► a thread: the last 64 KiB, and progress messages
 //! ```
-//! No shell is involved. The program runs in its own process group with `LC_ALL=C`. It inherits neither the `VERITAR_*`
+//! No shell is involved. The program runs in its own process group. It inherits neither the `VERITAR_*`
 //! variables nor any descriptors above 2. Only exit code 0 is a success. Secrets are passed on stdin or in the
 //! environment, and are removed from all messages.
 //!

@@ -76,7 +76,8 @@ pub fn isolated_with_user_locale(program: &OsStr) -> std::process::Command {
 
 impl ChildProcess {
     pub(super) fn start(command: &Command) -> Result<Self, CommandFailure> {
-        let mut builder = isolated(&command.program);
+        let mut builder =
+            if command.keeps_locale { isolated_with_user_locale(&command.program) } else { isolated(&command.program) };
         builder.args(&command.args);
         for (name, value) in &command.env {
             match value {

@@ -2,13 +2,13 @@
 //!
 //! The doc comments of the serialized types are the descriptions in the published JSON Schema.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_message, escaped_short};
 use veritar_history::Loss;
-use veritar_history::document::{ChainPosition, Jobs, Receipt, SeriesDecisions};
+use veritar_history::document::{ChainPosition, Jobs, KeptArchive, Receipt, SeriesDecisions};
 
 /// The state of the jobs of a series.
 #[derive(Debug, Clone, Default, Serialize, JsonSchema)]
@@ -28,6 +28,10 @@ pub(super) struct JobStatus {
     /// Present while expired archives are kept for lack of a newer full backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) retention: Option<String>,
+    /// The archives that the last backup of each job has kept although no `--keep` option does, apart from those that
+    /// `retention` counts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) kept_beyond_policy: Vec<KeptArchive>,
     /// The losses of the other jobs.
     #[serde(skip)]
     pub(super) other_losses: Vec<Loss>,
@@ -57,14 +61,30 @@ impl JobStatus {
                 status.add_last_backup(last);
                 status.other_losses.extend(last.baseline.iter().flat_map(|baseline| baseline.reported()).cloned());
             } else if !heir.covers(last) && decisions.acceptance_of_scope(heir, last).is_none() {
-                status.wider_archives.push(WiderArchive { archive, omissions: heir.describe_omissions(last) });
+                let omissions = if heir.is_of_other_database(last) {
+                    "its database".to_owned()
+                } else {
+                    heir.describe_omissions(last)
+                };
+                status.wider_archives.push(WiderArchive { archive, omissions });
             }
         }
+
+        // `prune` may have run since, and the user may have decided.
+        let mut undecided: BTreeSet<&String> = BTreeSet::new();
+        for receipt in good {
+            let is_held = decisions.held.contains_key(&receipt.archive);
+            if is_held || !decisions.archives.is_expired(&receipt.archive, receipt.created) {
+                undecided.insert(&receipt.archive);
+            }
+        }
+        status.kept_beyond_policy.retain(|kept| undecided.remove(&kept.archive));
         status
     }
 
     fn add_last_backup(&mut self, receipt: &Receipt) {
         self.changed_files.extend(receipt.changed_files.iter().map(|file| escaped_message(file)));
+        self.kept_beyond_policy.extend_from_slice(&receipt.kept_beyond_policy);
         self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));
         let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));
         self.retention = self.retention.take().or(retention);

@@ -54,7 +54,8 @@ pub(super) fn read(
     let mut receipts = Vec::new();
     for found in found {
         match found.receipt {
-            Ok(receipt) => {
+            Ok(mut receipt) => {
+                decisions.archives.apply_to(&mut receipt);
                 let kind = if found.is_failure || !receipt.has_passed() {
                     RunKind::Failed
                 } else if found.has_archive {

@@ -8,7 +8,6 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::human_bytes;
-use veritar_history::document::is_much_smaller;
 
 use super::receipts::FoundRun;
 
@@ -28,19 +27,19 @@ impl Shrinkage {
     /// Compares the last of the good `runs` with the others, and with the sizes that its receipt remembers.
     pub(super) fn find(runs: &[&FoundRun]) -> Option<Self> {
         let (last, earlier) = runs.split_last()?;
-        let content_bytes = last.receipt.content_size()?;
+        let size = last.receipt.size()?;
         // If the size of this backup normally varies a lot, a small backup is no sign of a problem.
         if !last.receipt.has_steady_size() {
             return None;
         }
 
         for run in earlier.iter().rev() {
-            let Some(earlier_content_bytes) = run.receipt.content_size() else { continue };
-            if is_much_smaller(content_bytes, earlier_content_bytes) {
+            let Some(earlier_size) = run.receipt.size() else { continue };
+            if let Some((content_bytes, earlier_content_bytes)) = size.change_since(earlier_size).shrinkage() {
                 return Some(Self { content_bytes, earlier_content_bytes, archive: Some(run.run.archive.clone()) });
             }
         }
-        let earlier_content_bytes = last.receipt.usual_size_if_shrunk()?;
+        let (content_bytes, earlier_content_bytes) = last.receipt.shrinkage()?;
         Some(Self { content_bytes, earlier_content_bytes, archive: None })
     }
 }

@@ -4,7 +4,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{counted, counted_as, human_bytes, shell_quoted};
+use veritar_core::{counted, counted_as, escaped_short, human_bytes, shell_quoted};
 use veritar_history::document::Overall;
 use veritar_report::{TextWriter, styled_verdict, write_row};
 
@@ -129,11 +129,17 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         let accept = format!("veritar series {} --accept {}", shell_quoted(&series.folder), shell_quoted(&series.name));
         rows.push((
             "wider",
-            format!("{archive} is kept, because newer backups leave out {omissions}; to release it, run `{accept}`"),
+            format!(
+                "{archive} is kept, because newer backups leave out {omissions}; if that is intended, run `{accept}`"
+            ),
         ));
     }
 
     rows.push(("kept", counted(series.good_archives, "good archive")));
+    for kept in &jobs.kept_beyond_policy {
+        let archive = escaped_short(kept.archive.as_bytes());
+        rows.push(("retention", format!("{archive} was kept because {}", kept.explain(&series.folder))));
+    }
     rows.extend(jobs.retention.clone().map(|text| ("retention", text)));
     if let Some(last) = &series.last_lost {
         let lost = series.lost_archives;

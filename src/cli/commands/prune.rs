@@ -87,7 +87,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
                 exit = worse(exit, Exit::Fail);
             }
             let mut out = output::standard();
-            let written = show(&mut out, series, &result, args).and_then(|()| out.flush());
+            let written = show(&mut out, target, series, &result, args).and_then(|()| out.flush());
             written.map_err(|error| CliError::output(&error))?;
         }
 
@@ -106,7 +106,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
 }
 
 /// Writes which archives of a series were deleted and which were kept.
-fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneArgs) -> io::Result<()> {
+fn show(out: &mut dyn Write, target: &Target, series: &SeriesId, result: &Expired, args: &PruneArgs) -> io::Result<()> {
     if !args.quiet {
         let word = if args.dry_run { "would be deleted" } else { "deleted" };
         let (deleted, kept) = (result.archives.len(), result.kept.len());
@@ -120,9 +120,13 @@ fn show(out: &mut dyn Write, series: &SeriesId, result: &Expired, args: &PruneAr
         for path in &result.archives {
             writeln!(out, "  {word:<width$} {}", escaped_path(path))?;
         }
+        let mut beyond_policy = result.beyond_policy.iter().peekable();
         for (path, reasons) in &result.kept {
             let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
             writeln!(out, "  {:<width$} {} ({})", "kept", escaped_path(path), reasons.join(", "))?;
+            if let Some(kept) = beyond_policy.next_if(|kept| path.ends_with(&kept.archive)) {
+                writeln!(out, "  {:<width$} {}", "", kept.explain(&target.path().to_string_lossy()))?;
+            }
         }
     }
     show_warnings(out, &result.all_warnings())

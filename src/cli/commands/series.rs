@@ -22,6 +22,9 @@ const EXAMPLES: &str = "Examples:
   # Protect an archive from deletion
   veritar series /backups --hold 'shop.tar.gpg=before the upgrade'
 
+  # Give up an archive that is only kept for its lost data
+  veritar series /backups --expire shop.tar.gpg
+
   # Stop expecting backups of a series
   veritar series /backups --end command/web1/shop
 
@@ -56,6 +59,19 @@ pub(crate) struct SeriesArgs {
     /// option can be repeated.
     #[arg(long, value_name = "SERIES")]
     end: Vec<String>,
+    /// Stop keeping an archive beyond the --keep options
+    ///
+    /// veritar keeps the last archive with lost data, or with an earlier host, secret or scope. This option gives that
+    /// up. The next backup or `prune` then deletes the archive, unless a --keep option, a hold or an incremental backup
+    /// keeps it, or no newer archive is intact. This option can be repeated.
+    #[arg(long, value_name = "ARCHIVE")]
+    expire: Vec<String>,
+    /// Confirm that an archive is a full backup
+    ///
+    /// Use this option if veritar takes the archive for an increment, and you know that it has all files. It can then
+    /// replace the older archives. This option can be repeated.
+    #[arg(long, value_name = "ARCHIVE")]
+    full: Vec<String>,
     /// Protect an archive from deletion
     ///
     /// The archive is then on hold, and veritar keeps it regardless of the --keep options. If you give a REASON, the
@@ -70,8 +86,9 @@ pub(crate) struct SeriesArgs {
 }
 
 pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
-    let has_decisions =
-        [&args.accept, &args.continued, &args.end, &args.hold, &args.release].iter().any(|list| !list.is_empty());
+    let changes_series = [&args.accept, &args.continued, &args.end].iter().any(|list| !list.is_empty());
+    let changes_archives = [&args.expire, &args.full, &args.hold, &args.release].iter().any(|list| !list.is_empty());
+    let has_decisions = changes_series || changes_archives;
     if has_decisions {
         let directory = TargetDirectory::open(&args.folder)?;
         let history = History::read(&args.folder)?.with_decisions()?;
@@ -86,10 +103,9 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     }
 
     let mut out = output::text();
-    // Holds do not affect the status, so a terminal only gets a confirmation.
-    let changes_series = [&args.accept, &args.continued, &args.end].iter().any(|list| !list.is_empty());
+    // For single archives, a terminal only gets a confirmation.
     if has_decisions && !changes_series && out.width().is_some() {
-        confirm_holds(&mut out, args).map_err(|error| CliError::output(&error))?;
+        confirm(&mut out, args).map_err(|error| CliError::output(&error))?;
         return Ok(Exit::Pass);
     }
 
@@ -112,13 +128,19 @@ fn write_hold(out: &mut dyn TextWriter, archive: &str, reason: &str) -> io::Resu
     writeln!(out, "held {}{reason}", escaped(archive.as_bytes()))
 }
 
-/// Writes a line for each hold that was added or removed.
-fn confirm_holds(out: &mut dyn TextWriter, args: &SeriesArgs) -> io::Result<()> {
+/// Writes a line for each decision about an archive.
+fn confirm(out: &mut dyn TextWriter, args: &SeriesArgs) -> io::Result<()> {
     for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
         write_hold(out, archive, reason)?;
     }
     for archive in &args.release {
         writeln!(out, "released {}", escaped(base_name_str(archive).as_bytes()))?;
+    }
+    for archive in &args.expire {
+        writeln!(out, "{} may now expire with the next backup or prune", escaped(base_name_str(archive).as_bytes()))?;
+    }
+    for archive in &args.full {
+        writeln!(out, "{} now counts as a full backup", escaped(base_name_str(archive).as_bytes()))?;
     }
     out.flush()
 }
@@ -162,13 +184,27 @@ fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliEr
         decisions.series.entry(name).or_default().ended = Some(Timestamp::now());
     }
 
-    for typed in &args.hold {
-        let (archive, reason) = parse_hold(typed);
-        if !history.receipts.iter().any(|receipt| receipt.archive == archive) {
+    let receipt_of = |typed: &str| {
+        let archive = base_name_str(typed);
+        let unknown = || format!("there is no archive named {archive:?} with a receipt in this directory");
+        history.receipts.iter().find(|receipt| receipt.archive == archive).ok_or_else(|| CliError::Usage(unknown()))
+    };
+    for typed in &args.expire {
+        let receipt = receipt_of(typed)?;
+        decisions.archives.expired.insert(receipt.archive.clone(), receipt.created);
+    }
+    for typed in &args.full {
+        let receipt = receipt_of(typed)?;
+        if receipt.chain.as_ref().is_some_and(|chain| chain.is_confirmed && chain.snapshot.is_some()) {
             return Err(CliError::Usage(format!(
-                "there is no archive named {archive:?} with a receipt in this directory"
+                "tar's snapshot file shows that {typed:?} is an increment; delete that file to make a full backup"
             )));
         }
+        decisions.archives.full.insert(receipt.archive.clone(), receipt.created);
+    }
+    for typed in &args.hold {
+        let (archive, reason) = parse_hold(typed);
+        receipt_of(archive)?;
         decisions.held.insert(archive.to_owned(), reason.to_owned());
     }
     for archive in &args.release {

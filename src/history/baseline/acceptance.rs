@@ -75,6 +75,11 @@ impl AcceptedLoss {
         self.occasion.is_some()
     }
 
+    /// Whether it names a loss that began after `time`.
+    pub(super) fn is_after(&self, time: Timestamp) -> bool {
+        self.occasion.as_ref().is_some_and(|occasion| occasion.since.as_second() > time.as_second())
+    }
+
     /// Whether it covers a loss between the backups at `last_seen` and `since`.
     ///
     /// If archives around a loss are deleted, the loss seems to have begun at another time. But the item was still last

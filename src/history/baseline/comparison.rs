@@ -3,7 +3,6 @@
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::borrow::Cow;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
@@ -14,12 +13,11 @@ use super::acceptance::{AcceptedLoss, ItemChoices};
 use super::ancestry::Ancestry;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
+use super::returns::{Completeness, SupersededLoss};
 use super::sealing::sealed;
+use super::stored_items::{self, StoredItems};
 use super::tracked::{Absence, Tracked, is_remainder};
 use crate::census::{Census, Item, ItemKind, Naming, Rank, ancestors};
-
-/// Retention keeps at most this many archives for lost tables and directories.
-const MAX_PROTECTED_ARCHIVES: usize = 5;
 
 /// The baseline remembers at most this many items that are not in the latest census, apart from lost databases and
 /// named paths.
@@ -33,7 +31,7 @@ const WRITER_DIGITS: usize = 16;
 pub struct Baseline {
     /// The salt of the hashes that take the place of names, if an archive of the series is encrypted.
     #[serde(skip_serializing_if = "Option::is_none")]
-    salt: Option<String>,
+    pub(super) salt: Option<String>,
     /// The time of the first backup that was compared (RFC 3339).
     #[schemars(with = "String")]
     pub since: Timestamp,
@@ -43,13 +41,24 @@ pub struct Baseline {
     /// The lost items, the most severe first. Those inside a lost item are left out, unless they are databases.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
-    /// All known items, by their paths.
-    items: BTreeMap<String, Tracked>,
+    #[serde(flatten, with = "stored_items")]
+    #[schemars(with = "StoredItems")]
+    pub(super) items: BTreeMap<String, Tracked>,
+    /// The losses whose place other data has taken.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) superseded: Vec<SupersededLoss>,
+    /// The databases whose loss was accepted, each with the time of its last backup (RFC 3339).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, String>")]
+    pub(super) accepted_databases: BTreeMap<String, Timestamp>,
+    /// The sequence number of the last full backup, if the later ones look like increments.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) last_complete: Option<u64>,
     ancestry: Ancestry,
     /// The baselines of joined series, with the items that no later backup has had. They stay separate because their
     /// names can have another salt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    joined: Vec<Baseline>,
+    pub(super) joined: Vec<Baseline>,
     /// The archives of earlier releases that were read for the comparison, because their receipts have no baseline.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub read_archives: BTreeSet<String>,
@@ -134,6 +143,12 @@ impl Baseline {
         if self.salt.is_none() {
             self.items =
                 std::mem::take(&mut self.items).into_iter().map(|(name, item)| (sealed(&name, salt), item)).collect();
+            let accepted = std::mem::take(&mut self.accepted_databases);
+            self.accepted_databases = accepted.into_iter().map(|(name, time)| (sealed(&name, salt), time)).collect();
+            for SupersededLoss { loss, .. } in &mut self.superseded {
+                loss.name = sealed(&loss.name, salt);
+                loss.is_sealed = true;
+            }
             self.salt = Some(salt.to_owned());
         }
         self.list_losses();
@@ -146,7 +161,7 @@ impl Baseline {
         }
         let mut names = BTreeMap::new();
         for salt in self.salts() {
-            names.extend(census.items.keys().map(|name| (sealed(name, salt), name)));
+            names.extend(census.items.keys().chain(census.periods.keys()).map(|name| (sealed(name, salt), name)));
         }
         for loss in self.losses.iter_mut().filter(|loss| loss.is_sealed) {
             if let Some(name) = names.get(&loss.name) {
@@ -165,7 +180,11 @@ impl Baseline {
     /// Removes the `accepted` items from the list of losses, as the next backup will.
     pub fn hide_losses(&mut self, accepted: &[AcceptedLoss]) {
         let mut losses = std::mem::take(&mut self.losses);
-        losses.retain(|loss| !accepted.iter().any(|accepted| self.covers(accepted, loss)));
+        let is_accepted = |loss: &mut Loss| accepted.iter().any(|accepted| self.covers(accepted, loss));
+        let hidden: Vec<Loss> = losses.extract_if(.., is_accepted).collect();
+        for loss in hidden.iter().filter(|loss| loss.kind == ItemKind::Database) {
+            self.add_accepted_database(&loss.name, &loss.last);
+        }
         self.losses = losses;
     }
 
@@ -182,19 +201,13 @@ impl Baseline {
             !(began_then && is_intended(&self.loss(name, tracked)))
         });
         self.items = items;
+        self.superseded.retain(|SupersededLoss { loss, .. }| loss.since != Some(since) || !is_intended(loss));
         self.list_losses();
     }
 
     /// Returns the losses that are still reported.
     pub fn reported(&self) -> impl Iterator<Item = &Loss> {
         self.losses.iter().filter(|loss| loss.is_reported)
-    }
-
-    /// Returns the archive that retention gives up if another table or directory is lost.
-    pub fn next_to_release(&self) -> Option<&Sighting> {
-        let protected = self.losses.iter().filter(|loss| loss.is_protected && !loss.is_always_protected());
-        let archives: BTreeMap<u64, &Sighting> = protected.map(|loss| (loss.last.sequence, &loss.last)).collect();
-        archives.values().next().copied().filter(|_| archives.len() >= MAX_PROTECTED_ARCHIVES)
     }
 
     /// Whether one of `choices` names the item or one of its parents, in plain or in sealed form.
@@ -226,15 +239,27 @@ impl Baseline {
         self.items.contains_key(self.stored_name(name).as_ref())
     }
 
-    fn stored_name<'n>(&self, name: &'n str) -> Cow<'n, str> {
+    pub(super) fn stored_name<'n>(&self, name: &'n str) -> Cow<'n, str> {
         self.salt.as_ref().map_or(Cow::Borrowed(name), |salt| Cow::Owned(sealed(name, salt)))
     }
 
     /// Compares the census of the next intact backup with the baseline, and updates [`Self::losses`].
     pub fn add(&mut self, census: &Census, backup: Sighting, choices: &ItemChoices) {
+        self.add_with(census, backup, choices, Completeness::Assumed);
+    }
+
+    /// Like [`Self::add`]. Returns the largest loss of each archive that is no longer protected because of newer ones.
+    pub(crate) fn add_with(
+        &mut self,
+        census: &Census,
+        backup: Sighting,
+        choices: &ItemChoices,
+        completeness: Completeness,
+    ) -> Vec<Loss> {
         if census.version != Census::VERSION {
-            return;
+            return Vec::new();
         }
+        let census = &*census.with_periods();
         let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));
         let taken_over: BTreeSet<&String> = census.items.keys().filter(is_in_joined).collect();
         self.add_to_joined(census, &backup, choices);
@@ -249,6 +274,8 @@ impl Baseline {
         }
         let previous = std::mem::replace(&mut self.latest, backup);
         self.keep_remainders(&previous, choices);
+        self.find_superseded(&stored, &previous, choices);
+        self.allow_for_increments(completeness, &previous);
         self.find_absences(&stored, &previous, choices);
 
         let is_size_known = !census.is_incremental;
@@ -267,8 +294,9 @@ impl Baseline {
             }
         }
         self.backups = self.backups.saturating_add(1);
-        self.list_losses();
+        let displaced = self.list_losses();
         self.forget_old_items();
+        displaced
     }
 
     /// Compares the census with the baselines of joined series. This baseline takes over each item that the census has.
@@ -277,7 +305,7 @@ impl Baseline {
             joined.add(census, backup.clone(), choices);
             joined.items.retain(|_, tracked| tracked.is_lost() || tracked.is_unconfirmed());
         }
-        self.joined.retain(|joined| !joined.items.is_empty());
+        self.joined.retain(|joined| !joined.items.is_empty() || !joined.superseded.is_empty());
     }
 
     /// Accepting a loss does not give up the files that were still there, even if they vanish in the same night.
@@ -299,7 +327,7 @@ impl Baseline {
             self.items.values().all(|tracked| tracked.item.is_volatile || tracked.item.naming != Naming::None);
         let mut moves =
             Moves { before: &self.items, census, is_second_backup: self.backups == 1, taken: BTreeSet::new() };
-        let mut changed = Vec::new();
+        let (mut changed, mut accepted_databases) = (Vec::new(), Vec::new());
         for (name, tracked) in &self.items {
             // A directory that takes the name of a database does not replace it.
             let is_same_kind = |kind| {
@@ -316,7 +344,11 @@ impl Baseline {
             let moved = if may_have_moved { moves.find(name, tracked) } else { None };
             let is_accepted = self.is_accepted(name, tracked, previous, choices)
                 || now.is_some_and(|now| self.is_thinned_by_accepted(name, &tracked.item, now, previous, choices));
-            if moved == Some(Move::Certain) || is_accepted {
+            if is_accepted && tracked.item.kind == ItemKind::Database {
+                accepted_databases.push((name.clone(), tracked.last.as_ref().unwrap_or(previous).clone()));
+            }
+            let is_rotated = is_absent && tracked.absence.is_none() && census.has_rotated_away(name, &tracked.item);
+            if moved == Some(Move::Certain) || is_accepted || is_rotated {
                 changed.push((name.clone(), None));
                 continue;
             }
@@ -337,6 +369,7 @@ impl Baseline {
                 absence.is_loss |= is_named && !absence.is_named && tracked.item.naming == Naming::Path;
                 absence.is_named = is_named;
                 absence.remainder = now.copied().filter(is_remainder);
+                absence.left = now.copied().filter(|now| now.amount() > 0);
                 absence.is_unreadable = census.is_unreadable(name) || (absence.is_unreadable && !is_absent);
                 tracked.item.is_minor |= moved == Some(Move::Possible);
             } else if census.is_incremental {
@@ -344,6 +377,9 @@ impl Baseline {
                 tracked.streak = tracked.streak.saturating_add(1);
             }
             changed.push((name.clone(), Some(tracked)));
+        }
+        for (name, last) in accepted_databases {
+            self.add_accepted_database(&name, &last);
         }
         for (name, tracked) in changed {
             match tracked {
@@ -375,8 +411,9 @@ impl Baseline {
         accepted_files > 0 && has_content && now.amount().saturating_mul(2) >= other_files
     }
 
-    fn list_losses(&mut self) {
-        let mut losses = Vec::new();
+    /// Updates [`Self::losses`], and returns those that were [displaced](Self::protect).
+    pub(super) fn list_losses(&mut self) -> Vec<Loss> {
+        let mut losses: Vec<Loss> = self.superseded.iter().map(|superseded| superseded.loss.clone()).collect();
         for (name, tracked) in self.items.iter().filter(|(_, tracked)| tracked.is_lost()) {
             let covers = |parent: &Tracked| {
                 let is_as_protected = parent.is_severe() || !(tracked.is_severe() || tracked.is_still_named());
@@ -408,17 +445,10 @@ impl Baseline {
             }
         }
 
-        let archives: BTreeSet<u64> =
-            losses.iter().filter(|loss| !loss.is_always_protected()).map(|loss| loss.last.sequence).collect();
-        let oldest_protected = archives.into_iter().rev().take(MAX_PROTECTED_ARCHIVES).next_back().unwrap_or_default();
-        for loss in &mut losses {
-            loss.is_protected = loss.is_always_protected() || loss.last.sequence >= oldest_protected;
-        }
-        losses.sort_by_key(|loss| Reverse((loss.is_severe, loss.last.sequence, loss.bytes)));
-        self.losses = losses;
+        self.protect(losses)
     }
 
-    fn loss(&self, name: &str, tracked: &Tracked) -> Loss {
+    pub(super) fn loss(&self, name: &str, tracked: &Tracked) -> Loss {
         Loss {
             name: name.to_owned(),
             is_sealed: self.salt.is_some(),
@@ -433,6 +463,7 @@ impl Baseline {
             last: tracked.last.clone().unwrap_or_default(),
             since: tracked.absence.as_ref().map(|absence| absence.since),
             is_named: tracked.is_still_named(),
+            is_in_scope: tracked.absence.as_ref().is_some_and(|absence| absence.is_in_scope),
             is_reported: !tracked.is_long_gone(self.latest.time),
             is_protected: true,
         }

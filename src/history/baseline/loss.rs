@@ -63,6 +63,9 @@ pub struct Loss {
     /// Whether a path that the user still names has lost its content.
     #[serde(rename = "named", skip_serializing_if = "std::ops::Not::not")]
     pub is_named: bool,
+    /// Whether it began with a narrower scope that does not explain it.
+    #[serde(rename = "in_scope", skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_scope: bool,
     /// Whether it is still reported. A warning ends after 30 days and five backups.
     #[serde(rename = "reported")]
     pub is_reported: bool,
@@ -80,12 +83,18 @@ impl Loss {
 
     /// Whether the backup with this `census` has the item, with data.
     pub fn is_in(&self, census: &Census) -> bool {
-        census.items.get(&self.name).is_some_and(|item| item.kind == self.kind && item.amount() > 0)
+        let item = census.items.get(&self.name).or(census.periods.get(&self.name));
+        item.is_some_and(|item| item.kind == self.kind && item.amount() > 0)
     }
 
     /// Whether retention keeps the last copy, however many other items are lost.
     pub fn is_always_protected(&self) -> bool {
         self.is_severe || self.is_named
+    }
+
+    /// Whether a database or table was there without its rows, which an increment cannot explain.
+    pub(super) fn has_emptied_database(&self) -> bool {
+        self.kind == ItemKind::Table || (self.kind == ItemKind::Database && self.has_rest)
     }
 
     /// Returns the finding code for the loss.

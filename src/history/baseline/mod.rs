@@ -8,9 +8,14 @@ mod ancestry;
 mod comparison;
 mod loss;
 mod moves;
+mod omissions;
+mod protection;
+mod returns;
 mod sealing;
+mod stored_items;
 mod tracked;
 
 pub use acceptance::{AcceptedLoss, ItemChoices};
 pub use comparison::Baseline;
 pub use loss::{Loss, Sighting};
+pub(crate) use returns::Completeness;

@@ -46,6 +46,9 @@ pub(super) struct Tracked {
     /// How often it has returned.
     #[serde(skip_serializing_if = "is_zero")]
     refills: u64,
+    /// Whether its files have stayed the same from the backup before that.
+    #[serde(rename = "lasting", skip_serializing_if = "std::ops::Not::not")]
+    has_lasting_files: bool,
     /// The last backup that had it, unless that is the latest one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) last: Option<Sighting>,
@@ -77,6 +80,12 @@ pub(super) struct Absence {
     /// What the latest backup has of a named directory, if that is more than the marker of a mount point.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) remainder: Option<Item>,
+    /// The data that the latest backup has in its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) left: Option<Item>,
+    /// Whether it began with a narrower scope that does not explain it.
+    #[serde(rename = "in_scope", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_in_scope: bool,
 }
 
 /// Whether `now` counts as an [`Absence::remainder`].
@@ -98,6 +107,7 @@ impl Tracked {
             // An item that was expected stays so.
             self.streak = if absence.is_loss { MIN_STREAK - 1 } else { 0 };
         }
+        self.has_lasting_files = self.item.fingerprint.is_found_in(item.fingerprint);
         let is_comparable = self.streak > 0 && self.item.count.is_some() == item.count.is_some();
         self.before = Some(self.item.amount()).filter(|before| is_comparable && *before < item.amount());
         self.item = Item { bytes: if is_size_known { item.bytes } else { item.bytes.max(self.item.bytes) }, ..item };
@@ -110,6 +120,13 @@ impl Tracked {
     pub(super) fn remainder(&self) -> Option<Self> {
         let item = self.absence.as_ref()?.remainder?;
         Some(Self { item, rank: self.rank, streak: 1, ..Self::default() })
+    }
+
+    /// Returns the data that is in the place of a lost item, once it would be expected as an item of its own.
+    pub(super) fn newcomer(&self) -> Option<Self> {
+        let absence = self.absence.as_ref().filter(|absence| absence.backups >= MIN_STREAK)?;
+        let item = absence.left.filter(|left| left.amount() >= MIN_FILES && left.bytes > 0)?;
+        Some(Self { item, ..Self::default() })
     }
 
     /// Treats a present item as if enough backups in a row had had it. A database is expected without that.
@@ -131,13 +148,22 @@ impl Tracked {
         if now.kind == ItemKind::Directory && now.count.is_none() && !is_size_known {
             return false;
         }
-        if now.kind == ItemKind::Database || now.count.is_some() != self.item.count.is_some() {
+        // The days of a month may be thinned out to one.
+        if now.kind == ItemKind::Database || now.period.is_some() || now.count.is_some() != self.item.count.is_some() {
             return now.amount() == 0;
         }
         let has_only_empty_files =
             is_size_known && now.kind != ItemKind::Table && now.bytes == 0 && self.item.bytes > 0;
         let has_little_left = now.amount().saturating_mul(LOST_FACTOR) <= self.before.unwrap_or(self.item.amount());
         has_only_empty_files || has_little_left || self.is_replaced_by_marker(now)
+    }
+
+    /// Whether lasting files have given way to at most half as many other ones.
+    pub(super) fn is_replaced_by(&self, now: &Item) -> bool {
+        let has_halved = now.amount().saturating_mul(2) <= self.item.amount();
+        let is_lasting =
+            self.has_lasting_files && self.last.is_none() && !self.item.is_volatile && now.period.is_none();
+        is_lasting && has_halved && self.item.fingerprint.is_absent_from(now.fingerprint)
     }
 
     /// Whether a named directory has other files than before, and at most half as much. An empty mount point often has

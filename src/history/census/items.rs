@@ -2,12 +2,15 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Not;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::fingerprint::Fingerprint;
+use super::period::Period;
 use super::sketch::{Sketch, short_hash};
 
 /// The totals for the main parts of a backup.
@@ -19,12 +22,18 @@ pub struct Census {
     /// The items by their paths, with `*` for dates and versions. A table is below its database. The empty path is the
     /// whole backup.
     pub items: BTreeMap<String, Item>,
+    /// The directories of years and months, with their dates.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) periods: BTreeMap<String, Item>,
     /// The rank from which directories and inner archives were not recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) directory_cut: Option<Rank>,
     /// The same for databases and unread members.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) database_cut: Option<Rank>,
+    /// The same for years and months.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) period_cut: Option<Rank>,
     /// The same for tables.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) table_cut: Option<Rank>,
@@ -44,6 +53,23 @@ pub struct Census {
 
 impl Census {
     pub(crate) const VERSION: u32 = 1;
+
+    /// Returns the census with its years and months among the items. They are stored apart, because earlier releases
+    /// would report each one that is rotated away.
+    pub(crate) fn with_periods(&self) -> Cow<'_, Self> {
+        let mut census = Cow::Borrowed(self);
+        for (name, item) in &self.periods {
+            census.to_mut().items.entry(name.clone()).or_insert(*item);
+        }
+        census
+    }
+
+    /// Whether the item `name` is a year or month, and no older one is among the items.
+    pub(crate) fn has_rotated_away(&self, name: &str, item: &Item) -> bool {
+        let Some(period) = item.period else { return false };
+        let mut periods = self.items.iter().filter_map(|(other, item)| Some((other, item.period?)));
+        !periods.any(|(other, older)| older.ends_before(period) && older.collection(other) == period.collection(name))
+    }
 
     /// Returns the innermost directory that has all files of the backup.
     pub fn common_directory(&self) -> &str {
@@ -81,6 +107,7 @@ impl Census {
             ItemKind::File => return false,
             ItemKind::Directory if item.naming != Naming::None => return false,
             _ if item.naming == Naming::Below => return false,
+            _ if item.period.is_some() => self.period_cut,
             ItemKind::Directory | ItemKind::Archive => self.directory_cut,
             ItemKind::Database | ItemKind::Unread => self.database_cut,
             ItemKind::Table => self.table_cut,
@@ -143,6 +170,13 @@ pub struct Item {
     /// A summary of the names of the files or tables.
     #[serde(skip_serializing_if = "Sketch::is_empty")]
     pub(crate) names: Sketch,
+    /// Hashes of some of its files. Only `veritar backup` takes them.
+    #[serde(skip_serializing_if = "Fingerprint::is_empty")]
+    #[schemars(with = "String")]
+    pub(crate) fingerprint: Fingerprint,
+    /// Present if it is the directory of a year or month.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) period: Option<Period>,
 }
 
 impl Item {
@@ -161,6 +195,7 @@ impl Item {
         self.count = self.count.zip(more.count).map(|(count, more)| count.saturating_add(more));
         self.bytes = self.bytes.saturating_add(more.bytes);
         self.names.merge(more.names);
+        self.fingerprint.merge(more.fingerprint);
     }
 }
 

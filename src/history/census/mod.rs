@@ -3,7 +3,9 @@
 mod items;
 mod place;
 mod database;
+mod fingerprint;
 mod names;
+mod period;
 mod profile;
 mod roles;
 mod selection;
@@ -13,10 +15,12 @@ mod taker;
 pub use database::DatabaseSize;
 pub use items::{Census, Item, ItemKind, Unreadable};
 pub(crate) use items::{Naming, Rank, ancestors};
+pub(crate) use names::{is_archive_name, stable_file_name, stable_name};
 pub(crate) use place::joined;
 pub use place::{is_volatile_database_path, is_volatile_path, stable_path};
 pub use profile::{
     EssentialFile, Essentials, FileVersion, HashedPath, Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker,
     Sample, SampledFile,
 };
+pub(crate) use sketch::{long_hash, short_hash};
 pub use taker::CensusTaker;

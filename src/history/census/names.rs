@@ -10,7 +10,7 @@ use crate::fields::{Field, FieldKind, SplitPath};
 const MIN_ID_CHARS: usize = 7;
 
 /// Replaces dates, versions and identifiers with `*`. Other numbers stay, because `tenant_1` is not `tenant_2`.
-pub(super) fn stable_name(name: &str) -> Cow<'_, str> {
+pub(crate) fn stable_name(name: &str) -> Cow<'_, str> {
     let mut words = name.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
     let may_be_weekday = |word: &[u8]| (word.len() == 3 || word.ends_with(b"day")) && is_english_weekday(word);
     if !may_have_changing_number(name.as_bytes()) && !words.any(may_be_weekday) {
@@ -102,7 +102,7 @@ fn changing_fields(fields: &[Field<'_>]) -> usize {
 }
 
 /// Like [`stable_name`], but also removes the suffixes of compression, encryption and rotation.
-pub(super) fn stable_file_name(name: &str) -> Cow<'_, str> {
+pub(crate) fn stable_file_name(name: &str) -> Cow<'_, str> {
     stable_name(without_layers(name))
 }
 
@@ -145,7 +145,7 @@ pub(super) fn is_database_name(name: &str) -> bool {
     has_suffix(name, |role| role.is_database() || role == SuffixRole::Backup)
 }
 
-pub(super) fn is_archive_name(name: &str) -> bool {
+pub(crate) fn is_archive_name(name: &str) -> bool {
     has_suffix(name, SuffixRole::is_archive)
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use veritar_core::{base_name, normalized, parent_path};
 
 use super::names::stable_name;
+use super::period::Period;
 use super::roles::{self, Role};
 use super::selection::MAX_NAME_BYTES;
 
@@ -33,6 +34,7 @@ pub(super) struct Level {
     pub(super) role: Option<Role>,
     is_in_managed: bool,
     is_date: bool,
+    period: Option<Period>,
 }
 
 impl Place {
@@ -85,7 +87,8 @@ impl Place {
         self.levels.push(if self.named_paths.as_ref().is_some_and(|named| named.contains(path)) {
             Level { path_end, name_end, named_end: path_end, is_item: true, is_date, ..Level::default() }
         } else {
-            Level { path_end, name_end, named_end, is_item, role, is_in_managed, is_date }
+            let period = Period::parse(component, parent.period);
+            Level { path_end, name_end, named_end, is_item, role, is_in_managed, is_date, period }
         });
     }
 
@@ -102,6 +105,23 @@ impl Place {
     pub(super) fn levels(&self) -> impl Iterator<Item = (&str, Level)> {
         let levels = [Level { is_item: true, ..Level::default() }].into_iter().chain(self.levels.iter().copied());
         levels.map(|level| (self.name.get(..level.name_end).unwrap_or_default(), level))
+    }
+
+    /// Returns the years and months around this directory that are no items of their own, with their names.
+    pub(super) fn periods(&self) -> Vec<(String, Period)> {
+        let mut periods = Vec::new();
+        for (position, level) in self.levels.iter().enumerate() {
+            let Some(period) = level.period else { continue };
+            if level.is_item || level.is_in_managed || level.is_volatile() {
+                continue;
+            }
+            let components = 1 + usize::from(period.is_in_year);
+            let collection = position.checked_sub(components).and_then(|outer| self.levels.get(outer));
+            let (name_end, date_start) = collection.map_or((0, 0), |outer| (outer.name_end, outer.path_end + 1));
+            let date = String::from_utf8_lossy(self.path.get(date_start..level.path_end).unwrap_or_default());
+            periods.push((joined(self.name.get(..name_end).unwrap_or_default(), &date), period));
+        }
+        periods
     }
 
     pub(super) fn name(&self) -> &str {

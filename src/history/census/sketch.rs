@@ -63,12 +63,12 @@ impl From<u64> for Sketch {
 }
 
 /// Hashes a name. Stored censuses contain the results, so the function must not change.
-pub(super) fn short_hash(name: &[u8]) -> u16 {
+pub(crate) fn short_hash(name: &[u8]) -> u16 {
     (long_hash(0, name) >> (u64::BITS - u16::BITS)) as u16
 }
 
 /// Like [`short_hash`]. The high bits of the result are the most random.
-pub(super) fn long_hash(seed: u64, name: &[u8]) -> u64 {
+pub(crate) fn long_hash(seed: u64, name: &[u8]) -> u64 {
     /// 2^64 divided by the golden ratio, as in Fibonacci hashing.
     const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
     let mix = |hash: u64, word: u64| (hash.rotate_left(u32::BITS) ^ word).wrapping_mul(MULTIPLIER);

@@ -375,6 +375,12 @@ pub struct ReceiptSummary {
     /// The usual size of the content in this series. Only present if this backup has less than half of that size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrank_from: Option<u64>,
+    /// The size that was compared with `shrank_from`.
+    #[serde(skip)]
+    pub shrank_to: Option<u64>,
+    /// Whether its files suggest an increment, although its command does not.
+    #[serde(skip)]
+    pub looks_incremental: bool,
     /// The losses that `veritar backup` has found.
     #[serde(skip)]
     pub baseline: Option<Box<Baseline>>,

@@ -18,7 +18,10 @@ pub struct ChainPosition {
     /// backup.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub builds_on: Vec<String>,
-    /// Whether tar's snapshot file shows that it builds on that archive.
+    /// Whether it repeats the files of the archive before it, and so builds on an earlier one.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub skips_predecessor: bool,
+    /// Whether tar's snapshot file, or such a repetition, shows what it builds on.
     #[serde(rename = "confirmed", skip_serializing_if = "Not::not")]
     pub is_confirmed: bool,
     /// The archive of this chain after which a run has left no backup. A restore lacks the changes of that run.

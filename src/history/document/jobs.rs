@@ -1,4 +1,4 @@
-//! Divides a series into *jobs* by the [scopes](Scope) of its backups.
+//! Divides a series into *jobs* by the [scopes](Scope) of its backups, and by the databases that they dump.
 //!
 //! A nightly job with `--exclude media` and a weekly one without it write to the same series. Each has its own
 //! retention policy, sizes and losses. But a new scope can also be an edit of the only job, whose earlier archives must
@@ -19,7 +19,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::parent_path;
 
-use super::{Receipt, Scope};
+use super::{DatabaseIdentity, Receipt, Scope};
 
 /// Shorter intervals are those of manual runs, and show no schedule.
 const MIN_INTERVAL: SignedDuration = SignedDuration::from_mins(10);
@@ -58,6 +58,12 @@ pub struct Job {
     /// Whether it leaves out something that the last of those jobs included.
     #[serde(rename = "narrowed", skip_serializing_if = "std::ops::Not::not")]
     pub is_narrowed: bool,
+    /// The paths and patterns that it leaves out. Only its first backup needs them.
+    #[serde(skip)]
+    pub(super) omitted: Vec<String>,
+    /// The database that it has last dumped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) database: Option<DatabaseIdentity>,
     /// Whether another job has run between two of its backups.
     #[serde(rename = "returned", skip_serializing_if = "std::ops::Not::not")]
     has_returned: bool,
@@ -197,11 +203,25 @@ impl<'r> Jobs<'r> {
         self.heir(receipt).is_some_and(|heir| !heir.covers(receipt))
     }
 
-    /// Returns the job of the `next` backup, which has this retention `policy`. It has none without a scope.
-    pub fn next(&self, next: &Receipt, policy: &str, disk: &dyn Fn(&[u8]) -> PathPresence) -> Option<Job> {
+    /// Returns the job of the `next` backup, which has this retention `policy`. It has none without a scope. Its
+    /// `database` is only known once the backup is verified.
+    pub fn next(
+        &self,
+        next: &Receipt,
+        database: Option<&DatabaseIdentity>,
+        policy: &str,
+        disk: &dyn Fn(&[u8]) -> PathPresence,
+    ) -> Option<Job> {
         let (scope, now) = (next.scope.as_ref()?, next.created);
         let scopes = || self.last.iter().filter_map(|last| Some((*last, last.scope.as_ref()?, last.job.as_ref()?)));
+        let database = database.map(|database| database.after(&self.last));
+        let database = database.as_ref();
+        let has_other_database =
+            |last: &Receipt| database.zip(last.database()).is_some_and(|(own, other)| own.differs_from(&other));
         let continued = scopes().filter(|(last, earlier, job)| {
+            if has_other_database(last) {
+                return false;
+            }
             // A job that has moved may have its data in another place. The baseline shows what has not moved.
             if next.is_from_other_machine(last) {
                 return scope.has_same_options(earlier);
@@ -212,10 +232,12 @@ impl<'r> Jobs<'r> {
         // Only the paths that a job could have named, but did not, speak against it.
         let difference = |(last, earlier, _): &(&Receipt, &Scope, &Job)| {
             let further = earlier.left_out_paths(scope);
-            (further.iter().filter(|path| !is_newer_than(disk(path), last.created)).count(), scope.distance(earlier))
+            let unnamed_paths = further.iter().filter(|path| !is_newer_than(disk(path), last.created)).count();
+            (unnamed_paths, scope.distance(earlier), scope.command != earlier.command)
         };
         if let Some((last, _, job)) = continued.min_by_key(difference) {
             let mut job = Job { policy: policy.to_owned(), ..job.after(now.duration_since(last.created)) };
+            job.database = database.cloned().or(job.database);
             job.has_returned |= self.last.first().is_some_and(|newest| !newest.is_of_job(last));
             return Some(job);
         }
@@ -227,14 +249,16 @@ impl<'r> Jobs<'r> {
             id = digest(id);
         }
         let mut first = Job { id, started: now, runs: 1, policy: policy.to_owned(), ..Job::default() };
+        first.database = database.cloned();
 
         // If this run is an edited job, it is the one that was due.
         let is_early = |last: &Receipt, job: &Job| {
             job.interval().is_some_and(|interval| now.duration_since(last.created) < interval - interval / 4)
         };
         let followed = scopes().min_by_key(|(last, earlier, job)| (is_early(last, job), scope.distance(earlier)));
-        if let Some((_, earlier, job)) = followed {
-            first.is_narrowed = !scope.covers(earlier);
+        if let Some((last, earlier, job)) = followed {
+            first.is_narrowed = !scope.covers(earlier) || has_other_database(last);
+            first.omitted = scope.omissions(earlier);
             // A job that has run again since it was followed has not been replaced.
             let is_replaced = |(last, _, other): &(&Receipt, &Scope, &Job)| {
                 job.follows.contains(&other.id) && last.created <= job.started
@@ -281,7 +305,16 @@ impl Receipt {
     /// that has vanished during one job is a loss, and no change of the scope.
     pub fn covers(&self, other: &Self) -> bool {
         let scopes = self.scope.as_ref().zip(other.scope.as_ref());
-        self.is_of_job(other) || scopes.is_none_or(|(own, other)| own.covers(other))
+        let has_scope = self.is_of_job(other) || scopes.is_none_or(|(own, other)| own.covers(other));
+        has_scope && !self.is_of_other_database(other)
+    }
+
+    /// Whether this backup and an `earlier` one name different paths, but seem to come from one command line with a
+    /// date or a glob.
+    pub fn has_changing_paths_of(&self, earlier: &Self, disk: &dyn Fn(&[u8]) -> PathPresence) -> bool {
+        let scopes = self.scope.as_ref().zip(earlier.scope.as_ref());
+        scopes
+            .is_some_and(|(own, other)| own.has_neighbours_of(other) && is_unchanged(other, earlier.created, own, disk))
     }
 
     /// Names what this backup leaves out of the scope of `other`.

@@ -12,6 +12,8 @@ mod jobs;
 mod lineage;
 mod legacy;
 mod receipt;
+mod archive_decisions;
+mod database_identity;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;
@@ -32,12 +34,13 @@ pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
     ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
+pub use archive_decisions::{ArchiveDecisions, KeptArchive};
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 pub use chain::ChainPosition;
+pub use database_identity::DatabaseIdentity;
 pub use jobs::{Job, Jobs, PathPresence, SeriesJob, Standing};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
-pub use receipt_sizes::{is_much_smaller, is_representative, usual_size};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};
 pub use scope::Scope;

@@ -11,9 +11,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
-use super::{ArchiveRecord, ChainPosition, Job, Overall, ReceiptSummary, Report, Scope, Tool, parse_json};
+use super::{ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Scope, Tool, parse_json};
 use crate::baseline::Baseline;
 use crate::facts::ChainLink;
+use crate::level::PathSample;
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
 /// format.
@@ -54,6 +55,16 @@ pub struct Receipt {
     /// The place of the backup in its chain, if the job is incremental.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain: Option<ChainPosition>,
+    /// The same, if only the files of the archives suggest that the job is incremental. An unmounted disk looks the
+    /// same, so this keeps archives but excuses no loss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub possible_chain: Option<ChainPosition>,
+    /// A sample of the files, if a command has written a tar.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paths: Option<Box<PathSample>>,
+    /// The archives that this run keeps although no `--keep` option does.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_beyond_policy: Vec<KeptArchive>,
     /// The first files that changed while they were read, apart from logs. The archive may have a mixture of their old
     /// and new content.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -281,6 +292,7 @@ impl Receipt {
     /// Drops the commands and most of the report. This saves memory when thousands of receipts are loaded.
     pub fn without_details(mut self) -> Self {
         self.ran = Vec::new();
+        self.paths = None;
         self.baseline.iter_mut().for_each(Baseline::forget_items);
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
@@ -374,15 +386,41 @@ impl Receipt {
         facts
     }
 
-    /// Whether a restore of the archive also needs earlier archives.
+    /// Whether a restore of the archive also needs earlier archives. The level overrules the listings, in which tar
+    /// marks excluded files as unchanged.
     pub fn is_incremental(&self) -> bool {
-        self.chain.as_ref().is_some_and(|chain| chain.is_incremental)
-            || self.archive_facts().link == ChainLink::Incremental
+        match &self.chain {
+            Some(chain) => chain.is_incremental,
+            None => self.archive_facts().link == ChainLink::Incremental,
+        }
     }
 
     /// Whether the archive is incremental, or the receipt cannot rule that out.
     pub fn may_be_incremental(&self) -> bool {
-        self.is_incremental() || self.archive_facts().link != ChainLink::Full
+        match self.any_chain() {
+            Some(chain) => chain.is_incremental,
+            None => self.archive_facts().link != ChainLink::Full,
+        }
+    }
+
+    /// Whether only its files suggest that the archive is incremental.
+    pub fn looks_incremental(&self) -> bool {
+        self.possible_chain.as_ref().is_some_and(|chain| chain.is_incremental)
+    }
+
+    /// Returns the place of the backup in its known or possible chain.
+    pub fn any_chain(&self) -> Option<&ChainPosition> {
+        self.chain.as_ref().or(self.possible_chain.as_ref())
+    }
+
+    /// Returns the archives that the receipt names as those that the backup builds on.
+    pub fn builds_on(&self) -> &[String] {
+        self.any_chain().map_or(&[], |chain| &chain.builds_on)
+    }
+
+    /// Whether a restore may need the archive that was written before this one.
+    pub fn may_need_predecessor(&self) -> bool {
+        self.may_be_incremental() && !self.any_chain().is_some_and(|chain| chain.skips_predecessor)
     }
 
     /// Whether the archive passed.
@@ -417,7 +455,8 @@ impl Receipt {
 impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
-        let shrank_from = receipt.usual_size_if_shrunk();
+        let (shrank_to, shrank_from) = receipt.shrinkage().unzip();
+        let looks_incremental = receipt.looks_incremental();
         let Receipt { product, family, sequence, created, bytes, baseline, job, chain, changed_files, .. } = receipt;
         Self {
             product,
@@ -430,6 +469,8 @@ impl From<Receipt> for ReceiptSummary {
             facts,
             ended: false,
             shrank_from,
+            shrank_to,
+            looks_incremental,
             baseline: baseline.map(Box::new),
             job: None,
             job_run: job.map(|job| (job.id, job.runs)),

@@ -1,30 +1,9 @@
-//! Compares the size of a backup with the sizes of the earlier backups of its series.
+//! Carries the sizes of the earlier backups of a series from receipt to receipt.
 
 use veritar_core::human_bytes;
 
 use super::{Receipt, VerifiedBytes};
-
-/// The number of earlier backups that show what size is usual.
-const MAX_COMPARED: usize = 9;
-
-/// Returns the median of the last sizes in `earlier`, which lists the oldest backup first.
-pub fn usual_size(earlier: &[u64]) -> Option<u64> {
-    let mut sizes: Vec<u64> = earlier.iter().rev().take(MAX_COMPARED).copied().collect();
-    sizes.sort_unstable();
-    let middle = sizes.len().checked_sub(1)? / 2;
-    sizes.get(middle).copied()
-}
-
-/// Whether data of this `size` counts as having shrunk from the `usual` size.
-pub fn is_much_smaller(size: u64, usual: u64) -> bool {
-    size.saturating_mul(2) < usual
-}
-
-/// Whether the size without volatile content can stand for a backup. It cannot in a backup of logs.
-pub fn is_representative(stable_bytes: u64, content_bytes: u64) -> bool {
-    const MIN_SHARE_DIVISOR: u64 = 100;
-    stable_bytes.saturating_mul(MIN_SHARE_DIVISOR) >= content_bytes
-}
+use crate::size::{BackupSize, MAX_COMPARED, SizeChange, usual_size};
 
 impl Receipt {
     /// Copies the sizes of the last good backups into this receipt. `series` lists the oldest receipt first.
@@ -54,19 +33,32 @@ impl Receipt {
         self.product != "swarm" && !self.is_incremental()
     }
 
-    /// Returns the median size of the earlier backups, if this backup is less than half that size.
-    pub fn usual_size_if_shrunk(&self) -> Option<u64> {
-        let usual = usual_size(&self.earlier_content_bytes)?;
-        let has_shrunk = self.has_steady_size() && is_much_smaller(self.content_size()?, usual);
-        (has_shrunk && !self.has_lost_only_volatile_data(usual)).then_some(usual)
+    /// Returns the size of the content, if it is known.
+    pub fn size(&self) -> Option<BackupSize> {
+        Some(BackupSize::new(self.content_size()?, self.archive_facts().volatile_bytes))
     }
 
-    fn has_lost_only_volatile_data(&self, usual_content: u64) -> bool {
+    /// Compares this backup with an `earlier` one. If either content size is unknown, the file sizes are compared.
+    pub fn size_change_since(&self, earlier: &Self) -> SizeChange {
+        let file_sizes = (BackupSize::new(self.bytes, None), BackupSize::new(earlier.bytes, None));
+        let (own, earlier) = self.size().zip(earlier.size()).unwrap_or(file_sizes);
+        own.change_since(earlier)
+    }
+
+    /// Returns the size of this backup and the usual size of the earlier ones, if it has shrunk.
+    pub fn shrinkage(&self) -> Option<(u64, u64)> {
+        if !self.has_steady_size() {
+            return None;
+        }
         // A shorter list may begin after the data was lost.
-        let sizes =
+        let stable =
             self.stable_bytes.split_last().filter(|(_, earlier)| earlier.len() >= self.earlier_content_bytes.len());
-        let sizes = sizes.and_then(|(own, earlier)| Some((*own, usual_size(earlier)?)));
-        sizes.is_some_and(|(own, usual)| is_representative(usual, usual_content) && !is_much_smaller(own, usual))
+        let own = BackupSize { content: self.content_size()?, stable: stable.map(|(own, _)| *own) };
+        let usual = BackupSize {
+            content: usual_size(&self.earlier_content_bytes)?,
+            stable: stable.and_then(|(_, earlier)| usual_size(earlier)),
+        };
+        own.change_since(usual).shrinkage()
     }
 
     /// Records the size of a good archive's content, and warns if it is much less than usual.
@@ -75,11 +67,11 @@ impl Receipt {
         if !self.is_incremental() {
             self.stable_bytes.push(bytes.saturating_sub(self.archive_facts().volatile_bytes.unwrap_or_default()));
         }
-        if let Some(usual) = self.usual_size_if_shrunk() {
+        if let Some((size, usual)) = self.shrinkage() {
             self.add_warning(format!(
                 "the data shrank to {} from the usual {}; check whether something is missing while older archives \
                  still contain it",
-                human_bytes(bytes),
+                human_bytes(size),
                 human_bytes(usual)
             ));
         }

@@ -9,7 +9,7 @@ use veritar_core::escaped;
 use veritar_io::ObjectLock;
 
 use super::{LockInfo, Receipt, VerifiedBytes};
-use crate::baseline::{Baseline, ItemChoices, Loss, Sighting};
+use crate::baseline::{Baseline, Completeness, ItemChoices, Loss, Sighting};
 use crate::census::Census;
 
 /// The maximum size of a receipt. It is far more than a report with many findings needs.
@@ -55,12 +55,19 @@ impl Receipt {
         is_encrypted: bool,
         choices: &ItemChoices,
     ) {
-        self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
+        let displaced = self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
         let is_silenced = |loss: &Loss| {
             choices.silenced.iter().any(|accepted| accepted.is_exact() && baseline.covers(accepted, loss))
         };
         let reported = baseline.reported().filter(|loss| !is_silenced(loss)).take(MAX_LOSS_WARNINGS);
         self.warnings.extend(reported.map(|loss| loss.warning(&self.family)));
+        for loss in displaced {
+            self.add_warning(format!(
+                "{} is no longer kept for the last copy of {}, because eight newer or larger losses are protected",
+                escaped(loss.last.archive.as_bytes()),
+                loss.subject()
+            ));
+        }
         if let Some(oldest) = baseline.next_to_release() {
             self.add_warning(format!(
                 "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
@@ -71,28 +78,35 @@ impl Receipt {
         self.baseline = Some(baseline);
     }
 
-    /// Adds the `census` of this backup to `baseline`.
+    /// Adds the `census` of this backup to `baseline`. Returns the losses that this has displaced.
     pub fn add_to_baseline(
         &self,
         baseline: &mut Baseline,
         census: Option<&Census>,
         is_encrypted: bool,
         choices: &ItemChoices,
-    ) {
+    ) -> Vec<Loss> {
         if is_encrypted || census.is_some_and(|census| census.is_confidential) {
             baseline.seal(&blake3::hash(format!("{} {}", self.secret_id(), self.created).as_bytes()).to_hex());
         }
-        if let Some(census) = census {
-            baseline.add(
-                census,
-                Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created },
-                choices,
-            );
-            let machine = self.machine.clone().unwrap_or_default();
-            let lineage = machine.lineage.unwrap_or_default();
-            let job = self.job.as_ref().map_or("", |job| &job.id);
-            baseline.set_writer(&format!("{} {} {} {lineage}{job}", self.family, machine.id, machine.host));
+        let Some(census) = census else { return Vec::new() };
+
+        let completeness = match &self.possible_chain {
+            None => Completeness::Assumed,
+            Some(chain) if chain.is_incremental => Completeness::Doubtful,
+            Some(_) => Completeness::Proved,
+        };
+        let backup = Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created };
+        let displaced = baseline.add_with(census, backup, choices, completeness);
+        if let Some(job) = self.job.as_ref().filter(|job| job.is_narrowed && job.started == self.created) {
+            baseline.mark_unrelated_losses(&job.omitted);
         }
+
+        let machine = self.machine.clone().unwrap_or_default();
+        let lineage = machine.lineage.unwrap_or_default();
+        let job = self.job.as_ref().map_or("", |job| &job.id);
+        baseline.set_writer(&format!("{} {} {} {lineage}{job}", self.family, machine.id, machine.host));
+        displaced
     }
 
     /// Returns the items that this backup lacks, and whose last copy retention keeps.

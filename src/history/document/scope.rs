@@ -6,12 +6,14 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::escaped_short;
+use veritar_core::{escaped_short, parent_path_str};
 
 use crate::text_or_bytes::TextOrBytes;
 
 /// A description names at most this many differences between two scopes.
 const MAX_DESCRIBED: usize = 3;
+
+const COMMAND_DIGITS: usize = 8;
 
 /// The paths and exclusions that the user has given to a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -26,6 +28,9 @@ pub struct Scope {
     /// Whether other file systems were left out.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     one_file_system: bool,
+    /// A digest of the command without its dates, which helps to tell the jobs of two databases apart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) command: Option<String>,
 }
 
 impl Scope {
@@ -38,6 +43,12 @@ impl Scope {
     pub fn add_exclusion(&mut self, pattern: &[u8]) {
         let root = if pattern.starts_with(b"/") { "/" } else { "" };
         self.exclusions.insert(format!("{root}{}", scope_path(pattern)));
+    }
+
+    /// Records the command that writes the backup.
+    pub fn set_command(&mut self, command: &str) {
+        let words: Vec<String> = command.split_whitespace().map(|word| scope_path(word.as_bytes())).collect();
+        self.command = Some(blake3::hash(words.join(" ").as_bytes()).to_hex().chars().take(COMMAND_DIGITS).collect());
     }
 
     /// Records that other file systems are left out.
@@ -77,6 +88,20 @@ impl Scope {
         let paths = self.stable_paths().symmetric_difference(&other.stable_paths()).count();
         let exclusions = self.exclusions.symmetric_difference(&other.exclusions).count();
         paths + exclusions + usize::from(self.one_file_system != other.one_file_system)
+    }
+
+    /// Returns the patterns and paths that only this scope leaves out, with `*` for dates.
+    pub(super) fn omissions(&self, other: &Self) -> Vec<String> {
+        let paths = self.left_out_paths(other).into_iter().map(|path| scope_path(&path));
+        self.exclusions.difference(&other.exclusions).cloned().chain(paths).collect()
+    }
+
+    /// Whether the scopes name different paths, of which some are in the same directory apart from dates.
+    pub(super) fn has_neighbours_of(&self, other: &Self) -> bool {
+        let parents = |scope: &Self| -> BTreeSet<String> {
+            scope.stable_paths().iter().map(|path| parent_path_str(path).to_owned()).collect()
+        };
+        self.paths != other.paths && !parents(self).is_disjoint(&parents(other))
     }
 
     /// Names what a backup with this scope lacks of the `other` scope, as in `media, /srv/mail`. The text is escaped.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Jobs, Lineages, Receipt, Tool};
+use super::{ArchiveDecisions, Jobs, Lineages, Receipt, Tool};
 use crate::baseline::Loss;
 
 /// The identity of a series of backups.
@@ -49,6 +49,9 @@ pub struct SeriesDecisions {
     /// `ARCHIVE.hold`, but earlier releases read only this list.
     #[serde(default)]
     pub held: BTreeMap<String, String>,
+    /// The decisions in [`ArchiveDecisions::FILE`].
+    #[serde(skip)]
+    pub archives: ArchiveDecisions,
 }
 
 /// The user's decisions about one series.
@@ -102,10 +105,12 @@ impl Acceptance {
         job_entry(narrower).is_some_and(|(key, started)| self.archives.get(&key) == Some(&started))
     }
 
-    /// Whether a loss that began with a narrower scope is accepted too. A database or a named path may have been lost
-    /// by coincidence, and needs an acceptance of its own.
+    /// Whether a loss that began with a narrower scope is accepted too. A database, a named path and an item that is
+    /// still in the scope need acceptances of their own.
     pub fn covers_omission(&self, loss: &Loss) -> bool {
-        !loss.is_always_protected() && self.archives.get(&loss.last.archive) == Some(&loss.last.time)
+        !loss.is_always_protected()
+            && !loss.is_in_scope
+            && self.archives.get(&loss.last.archive) == Some(&loss.last.time)
     }
 }
 

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::census::{Census, Profile};
 use crate::database::Database;
+use crate::level::PathSample;
 
 pub use increments::{InnerSnapshotArchive, InnerSnapshotArchives, SnapshotArchive};
 pub use listing::{Listing, ListingReader};
@@ -45,6 +46,9 @@ pub struct Facts {
     /// A summary of its files, if the archive was verified for an audit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub profile: Option<Box<Profile>>,
+    /// A sample of its paths, if a backup has asked for one. Its receipt has it in `paths`.
+    #[serde(skip)]
+    pub paths: Option<Box<PathSample>>,
     /// How much of the content is in caches, logs, sessions and queues.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub volatile_bytes: Option<u64>,

@@ -54,6 +54,13 @@ impl DatabaseStates {
         self.empty.add(path);
     }
 
+    /// Removes the members that `is_ignored` selects by their paths.
+    pub(super) fn ignore(&mut self, is_ignored: &dyn Fn(&[u8]) -> bool) {
+        for MembersByPath(by_path) in [&mut self.dumps, &mut self.live_files, &mut self.empty] {
+            by_path.retain(|_, members| !is_ignored(&members.last));
+        }
+    }
+
     /// Describes data that `earlier` has, and that this backup may lack.
     pub(super) fn loss_since(&self, earlier: &Self) -> Option<String> {
         for (path, member) in self.new_empty_members(earlier) {
@@ -70,14 +77,14 @@ impl DatabaseStates {
     }
 
     /// Returns the undated and the escaped paths of the members that are empty, but were not in `earlier`.
-    fn new_empty_members<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = (&'a UndatedPath, &'a str)> {
+    fn new_empty_members<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = (&'a UndatedPath, String)> {
         let is_new = |(path, members): &(&UndatedPath, &Members)| members.count > earlier.empty.count(path);
-        self.empty.0.iter().filter(is_new).map(|(path, members)| (path, members.last.as_str()))
+        self.empty.0.iter().filter(is_new).map(|(path, members)| (path, escaped_short(&members.last)))
     }
 
     /// Returns the escaped path of a member of `earlier` that this backup lacks. Only the numbers of names are
     /// compared, so that a renamed dump, or one with a random name, is not reported.
-    fn vanished_member<'a>(&self, earlier: &'a Self) -> Option<&'a str> {
+    fn vanished_member(&self, earlier: &Self) -> Option<String> {
         let has_fewer_dumps = self.dumps.0.len() < earlier.dumps.0.len() && !self.may_have_more_with_data;
         // Without the base, a further name may be that of an unchanged dump, and so does not suggest a rename.
         if (has_fewer_dumps || earlier.lacks_base)
@@ -101,15 +108,15 @@ struct MembersByPath(BTreeMap<UndatedPath, Members>);
 #[derive(Debug, Clone, Default)]
 struct Members {
     count: usize,
-    /// The escaped path of the last one.
-    last: String,
+    /// The path of the last one.
+    last: Vec<u8>,
 }
 
 impl MembersByPath {
     fn add(&mut self, path: &[u8]) {
         let members = self.0.entry(UndatedPath::of(path)).or_default();
         members.count = members.count.saturating_add(1);
-        members.last = escaped_short(path);
+        path.clone_into(&mut members.last);
     }
 
     /// Keeps the larger number of members for each path, because a later member may have replaced an earlier one.
@@ -125,7 +132,7 @@ impl MembersByPath {
         self.0.get(path).map_or(0, |members| members.count)
     }
 
-    fn first_absent_from(&self, other: &Self) -> Option<&str> {
-        self.0.iter().find(|(path, _)| other.count(path) == 0).map(|(_, members)| members.last.as_str())
+    fn first_absent_from(&self, other: &Self) -> Option<String> {
+        self.0.iter().find(|(path, _)| other.count(path) == 0).map(|(_, members)| escaped_short(&members.last))
     }
 }

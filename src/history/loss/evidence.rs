@@ -52,6 +52,16 @@ impl LossEvidence {
         self.databases.loss_since(&earlier.databases)
     }
 
+    /// Returns the evidence without the presence and emptiness of the dumps that `is_ignored` selects by their paths.
+    #[must_use]
+    pub fn ignoring(mut self, is_ignored: &dyn Fn(&[u8]) -> bool) -> Self {
+        self.databases.ignore(is_ignored);
+        for (_, affected) in self.warnings.iter_mut().filter(|(place, _)| is_about_emptiness(&place.code)) {
+            affected.files_by_member.retain(|member, _| !is_ignored(member));
+        }
+        self
+    }
+
     /// Marks the evidence as that of incremental backups whose full backup is unknown.
     pub fn set_lacks_base(&mut self) {
         self.databases.lacks_base = true;

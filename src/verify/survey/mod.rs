@@ -30,6 +30,17 @@ pub struct SurveyRequest {
     pub wants_swarm_settings: bool,
     /// Present if the facts get a [`Profile`](veritar_history::Profile). It has the paths that the user watches.
     pub profile: Option<Vec<String>>,
+    /// Present if `veritar backup` is writing the archive.
+    pub backup: Option<BackupSurvey>,
+}
+
+/// The request of a backup for the archive that it writes. The facts then identify some of its files.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct BackupSurvey {
+    /// Whether the command may write an increment, whose size says nothing.
+    pub may_be_incremental: bool,
+    /// The size of the content of the previous backup.
+    pub previous_size: Option<veritar_history::BackupSize>,
 }
 
 /// A summary of what an archive holds.

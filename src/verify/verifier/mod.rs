@@ -17,7 +17,6 @@ use veritar_archive::{MemberAction, SingleFile, Sink, WorkerPool};
 use veritar_core::{
     Entry, EntryKind, Finding, Limits, OtherTimes, SecretProvider, UNKNOWN_SIZE, clipped_path, normalized, to_u64,
 };
-use veritar_history::ProfileTaker;
 use veritar_history::document::{Blob, RegistryBlobs};
 use veritar_io::{Chunk, LaneGain, touch_pages};
 use veritar_probe::{DigestScope, EarlyFile, Evidence, ProbeInput, ProbeResult, ProbeRunner};
@@ -230,8 +229,7 @@ impl<'s> Verifier<'s> {
 
     /// Collects what only some commands ask for.
     pub(crate) fn set_survey(&mut self, request: SurveyRequest) {
-        let watched = request.profile.as_deref().filter(|_| self.single_file.is_none());
-        self.facts.profile = watched.map(|watched| Box::new(ProfileTaker::new(watched)));
+        self.facts.set_survey(&request, self.single_file.is_some());
         self.content_check.limit_decryption(request.max_failed_decryptions);
         self.secret_members.is_skipped = request.skips_secrets;
         self.survey = Survey::of(request);

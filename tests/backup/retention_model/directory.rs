@@ -7,10 +7,13 @@ use std::path::Path;
 use jiff::Timestamp;
 use veritar_backup::{
     ArchiveCondition, EarlierBackups, History, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive,
-    find_level, join_job, join_series, plan_deletions,
+    join_job, join_series, plan_deletions, record_level,
 };
-use veritar_history::document::{ArchiveRecord, Overall, PathPresence, Receipt, Report, Scope};
+use veritar_history::document::{ArchiveRecord, KeptArchive, Overall, PathPresence, Receipt, Report, Scope};
 use veritar_history::{CensusTaker, ItemChoices};
+
+use super::commands::check_commands;
+use super::oracle::kept_by_options;
 
 pub const SERIES: &str = "command/web/site";
 
@@ -48,7 +51,7 @@ impl Directory {
         let mut receipt = Receipt::new("command", Timestamp::from_second(run.time).unwrap());
         (receipt.archive, receipt.family, receipt.scope) = (name.clone(), SERIES.to_owned(), run.scope);
         let series = join_series(&mut receipt, None, &self.history, Path::new("backups"));
-        join_job(&mut receipt, &series, &run.policy, disk, Path::new("backups"));
+        join_job(&mut receipt, None, &series, &run.policy, disk, Path::new("backups"));
 
         receipt.verdict = Overall::Pass;
         let mut is_comparable = true;
@@ -57,11 +60,13 @@ impl Directory {
             receipt.report = Some(Report::new(Overall::Pass, vec![record]));
             let load = |archive: &str| self.receipts.get(archive).cloned();
             let earlier = EarlierBackups { of_job: &series.peers(&receipt), of_series: &series.receipts, load: &load };
-            receipt.chain = find_level(&evidence, &earlier).map(|level| level.position);
-            is_comparable = false;
+            let level = record_level(&mut receipt, &evidence, &earlier);
+            // The census of `tar -g` would also have the files that it only lists.
+            is_comparable = evidence.files.is_some() && !level.may_omit_unlisted_files;
         }
 
         let mut taker = CensusTaker::default();
+        taker.take_fingerprints();
         taker.set_named_paths(&run.named_paths);
         // Version 0 is an empty file.
         run.files.iter().for_each(|(path, version)| taker.add_file(path.as_bytes(), FILE_BYTES * version.min(&1)));
@@ -77,15 +82,41 @@ impl Directory {
         (name, self.delete(&run.policy, JobSelection::Newest))
     }
 
-    /// Deletes what the plan allows, and returns those archives.
-    pub fn delete(&mut self, policy: &Retention, jobs: JobSelection) -> Vec<(String, Files)> {
+    /// Runs `series --expire`.
+    pub fn expire(&mut self, archive: &str) {
+        self.history.decisions.archives.expired.insert(archive.to_owned(), self.receipts[archive].created);
+    }
+
+    pub fn check_commands(&self, policy: &Retention) -> Result<(), String> {
+        check_commands(&self.inventory(), &SERIES.into(), policy)
+    }
+
+    /// Returns what veritar prints about the archives that the options of the only job do not keep. It must name all.
+    pub fn beyond_policy(&self, policy: &Retention) -> Vec<KeptArchive> {
+        let printed = plan_deletions(&self.inventory(), &SERIES.into(), policy, JobSelection::All).beyond_policy();
+        let times: Vec<i64> = self.receipts.values().map(|receipt| receipt.created.as_second()).collect();
+        let by_options = kept_by_options(&times, policy);
+        let others = self.history.receipts.iter().filter(|receipt| !by_options.contains(&receipt.created.as_second()));
+        assert!(
+            others.map(|receipt| &receipt.archive).eq(printed.iter().map(|(_, kept)| &kept.archive)),
+            "{printed:?}"
+        );
+        printed.into_iter().map(|(_, kept)| kept).collect()
+    }
+
+    fn inventory(&self) -> Inventory {
         let stored = |receipt: &Receipt| StoredArchive {
             receipt: receipt.clone(),
             condition: ArchiveCondition::Intact,
             is_held: false,
         };
         let archives = self.history.receipts.iter().map(stored).collect();
-        let inventory = Inventory { archives, decisions: self.history.decisions.clone() };
+        Inventory { archives, decisions: self.history.decisions.clone() }
+    }
+
+    /// Deletes what the plan allows, and returns those archives.
+    pub fn delete(&mut self, policy: &Retention, jobs: JobSelection) -> Vec<(String, Files)> {
+        let inventory = self.inventory();
         let plan = plan_deletions(&inventory, &SERIES.into(), policy, jobs);
         let names = plan.deletions.iter().map(|deletion| &deletion.receipt.archive);
         let deleted = names.map(|name| self.archives.remove_entry(name).unwrap()).collect();

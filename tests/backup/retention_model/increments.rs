@@ -57,7 +57,10 @@ impl Site {
             mode: (self.visibility != Visibility::OnlyArchive).then_some(&mode),
             snapshot: (self.visibility == Visibility::SnapshotFile && self.notices_failures).then_some(&change),
             period: None,
+            cutoff: None,
             facts: &facts,
+            files: None,
+            content_bytes: 0,
             has_own_directories: false,
             follows_failed_run: std::mem::take(&mut self.has_unfinished_run) && self.notices_failures,
         };

@@ -3,11 +3,16 @@
 //! [`world`] knows the truth about each archive: who wrote it, which passphrase opens it, and whether it has rotted.
 //! [`site`] passes only the receipts to veritar. [`oracle`] then compares each deletion with the truth.
 //!
-//! Those histories are about hosts, secrets and damage. [`scopes`] and [`increments`] follow single files instead.
+//! Those histories are about hosts, secrets and damage. [`losses`], [`scopes`], [`increments`] and [`newer`] follow
+//! single files instead. [`commands`] checks that whatever stays beyond the policy can be removed.
 
+mod commands;
 mod directory;
 mod increments;
+mod losses;
+mod newer;
 mod oracle;
+mod scope_failures;
 mod scopes;
 mod site;
 mod world;
@@ -35,6 +40,7 @@ fn play(seed: u64, blindness: Blindness) -> Result<usize, String> {
         events.push(event);
         site.play(event).map_err(|violation| format!("seed {seed}: {violation}\n{:?}\n{events:?}", site.policy))?;
     }
+    site.check_commands().map_err(|violation| format!("seed {seed}: {violation}\n{events:?}"))?;
     Ok(site.deletions)
 }
 

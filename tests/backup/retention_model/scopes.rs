@@ -41,7 +41,7 @@ impl Job {
 
 /// How the user accepts a loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Acceptance {
+pub enum Acceptance {
     None,
     /// The printed options are added to the job, and stay there.
     Printed,
@@ -120,7 +120,7 @@ impl Site {
     /// Accepts what the last backup has reported. That gives up the files that it lacks, as far as they are older.
     fn accept_printed_losses(&mut self) {
         let Some(last) = self.directory.history.receipts.last() else { return };
-        let losses: Vec<_> = last.protected_losses().collect();
+        let losses: Vec<_> = last.protected_losses().filter(|loss| loss.is_reported).collect();
         let option =
             |loss: &&veritar_history::Loss| AcceptedLoss::parse(loss.option(SERIES).split_once(' ').unwrap().1);
         self.printed_options.extend(losses.iter().map(option));
@@ -173,43 +173,81 @@ fn toggle<T: Ord>(set: &mut BTreeSet<T>, value: T) {
     }
 }
 
-/// Plays one history. Returns the number of deletions, or the first violation.
+/// The two jobs of a site. At first, only the nightly one leaves out the media.
+pub const NIGHTLY: usize = 0;
+pub const WEEKLY: usize = 1;
+
+/// Something that happens to the site, or to one of its jobs.
+#[derive(Debug, Clone, Copy)]
+pub enum Event {
+    Backup(usize, Acceptance),
+    Prune(usize),
+    ToggleMedia(usize),
+    TogglePath(usize, &'static str),
+    ToggleDisk(&'static str),
+    AcceptSeries,
+    AddDump(&'static str),
+    RemoveDump,
+}
+
 fn play(seed: u64, is_earlier_release: bool) -> Result<usize, String> {
     let mut random = Random::new(seed);
-    let mut site = Site { is_earlier_release, ..Site::default() };
-    let mut jobs = [true, false].map(|excludes_media| Job { policy: random.policy(), ..Job::new(excludes_media, 0) });
-    let mut jobs_so_far = jobs.to_vec();
-    let mut log = Vec::new();
-    for _ in 0..30 {
+    let policies = [random.policy(), random.policy()];
+    let event = |_| {
         // A third of the sites have only one job.
-        let job = &mut jobs[usize::from(!seed.is_multiple_of(3) && random.below(4) == 0)];
+        let job = if !seed.is_multiple_of(3) && random.below(4) == 0 { WEEKLY } else { NIGHTLY };
         let path = PATHS[random.below(PATHS.len())].0;
-        let event = random.below(24);
-        log.push(format!("{event} {path} {:?} {}", job.paths, job.excludes_media));
+        match random.below(24) {
+            0 => Event::ToggleMedia(job),
+            1 if path != "site" => Event::TogglePath(job, path),
+            2..=4 => Event::ToggleDisk(path),
+            5 => Event::AcceptSeries,
+            6 => Event::Prune(job),
+            7 => Event::AddDump(["a", "b", "c"][random.below(3)]),
+            8 => Event::RemoveDump,
+            9 => Event::Backup(job, Acceptance::Printed),
+            10..=12 => Event::Backup(job, Acceptance::Configured),
+            _ => Event::Backup(job, Acceptance::None),
+        }
+    };
+    let events: Vec<Event> = (0..30).map(event).collect();
+    play_at(Site { is_earlier_release, ..Site::default() }, policies, &events)
+}
+
+/// Plays one history. Returns the number of deletions, or the first violation.
+pub fn play_events(policies: [Retention; 2], events: &[Event]) -> Result<usize, String> {
+    play_at(Site::default(), policies, events)
+}
+
+fn play_at(mut site: Site, policies: [Retention; 2], events: &[Event]) -> Result<usize, String> {
+    let mut jobs = [NIGHTLY, WEEKLY].map(|job| Job { policy: policies[job], ..Job::new(job == NIGHTLY, 0) });
+    let mut jobs_so_far = jobs.to_vec();
+    let mut log = vec![format!("{policies:?}")];
+    for event in events {
+        log.push(format!("{event:?}"));
         let mut result = Ok(());
-        match event {
-            0 => job.excludes_media ^= true,
-            1 if path != "site" => toggle(&mut job.paths, path),
-            2..=4 => toggle(&mut site.emptied, path),
-            5 => site.accept_series(&jobs_so_far),
-            6 => {
-                let deleted = site.directory.delete(&job.policy, JobSelection::All);
+        match *event {
+            Event::Backup(job, acceptance) => result = site.back_up(&jobs[job], acceptance).map(drop),
+            Event::Prune(job) => {
+                let deleted = site.directory.delete(&jobs[job].policy, JobSelection::All);
                 result = site.check(deleted);
             }
-            7 => drop(site.dumps.insert(format!("dumps/{}", ["a", "b", "c"][random.below(3)]), site.now + 1)),
-            8 => drop(site.dumps.pop_first()),
-            9 => result = site.back_up(job, Acceptance::Printed).map(drop),
-            10..=12 => result = site.back_up(job, Acceptance::Configured).map(drop),
-            _ => result = site.back_up(job, Acceptance::None).map(drop),
+            Event::ToggleMedia(job) => jobs[job].excludes_media ^= true,
+            Event::TogglePath(job, path) => toggle(&mut jobs[job].paths, path),
+            Event::ToggleDisk(path) => toggle(&mut site.emptied, path),
+            Event::AcceptSeries => site.accept_series(&jobs_so_far),
+            Event::AddDump(name) => _ = site.dumps.insert(format!("dumps/{name}"), site.now + 1),
+            Event::RemoveDump => _ = site.dumps.pop_first(),
         }
-        jobs_so_far.push(job.clone());
+        jobs_so_far.extend(jobs.clone());
         let last = site.directory.history.receipts.last();
         let losses: Vec<_> =
             last.iter().flat_map(|last| last.protected_losses()).map(|loss| &loss.last.archive).collect();
         let job = last.and_then(|last| last.job.as_ref()).map(|job| &job.id);
         log.push(format!("    {job:?} {:?}, protected: {losses:?}", site.directory.archives.keys()));
-        result.map_err(|violation| format!("seed {seed}: {violation}\n{}", log.join("\n")))?;
+        result.map_err(|violation| format!("{violation}\n{}", log.join("\n")))?;
     }
+    site.directory.check_commands(&policies[NIGHTLY])?;
     Ok(site.deletions)
 }
 
@@ -219,36 +257,6 @@ fn no_file_loses_its_last_copy() {
     let played = (first..first + count).map(|seed| play(seed, false).unwrap_or_else(|violation| panic!("{violation}")));
     let deletions: usize = played.sum();
     assert!(deletions as u64 > 5 * count, "only {deletions} deletions in {count} histories");
-}
-
-/// A path is emptied on the night of a narrower backup, the change is accepted, and the wider job runs once more.
-#[test]
-fn an_ended_job_keeps_the_last_copy_that_its_heir_has_forgotten() {
-    play(1_886_006_365_126_973, false).unwrap();
-}
-
-#[test]
-fn an_acceptance_does_not_cover_a_later_change_of_the_scope() {
-    play(1_886_099_806_881_629, false).unwrap();
-}
-
-/// A path has data only while the wider job runs, and then an earlier, narrower job returns.
-#[test]
-fn an_accepted_job_replaces_only_archives_that_it_was_compared_with() {
-    play(1_886_100_628_965_600, false).unwrap();
-    play(1_886_101_317_881_180, false).unwrap();
-}
-
-/// An empty mount point is left out for a while, is named again when it has files, and is then emptied.
-#[test]
-fn the_files_that_replace_a_lost_marker_are_protected() {
-    play(1_886_101_271_740_941, false).unwrap();
-}
-
-/// A lost directory returns in part, and is emptied again in the night in which its first loss is accepted.
-#[test]
-fn an_accepted_loss_does_not_give_up_the_remaining_files() {
-    play(1_886_101_504_537_301, false).unwrap();
 }
 
 #[test]
@@ -352,7 +360,7 @@ fn paths_that_come_and_go_keep_a_bounded_number_of_archives() {
             site.dumps.insert(dump, site.now + 1);
         }
         site.back_up(&job, Acceptance::None).unwrap();
-        // The manual allows five archives for lost items.
-        assert!(site.directory.archives.len() <= 2 + 5, "{:?}", site.directory.archives.keys());
+        // The manual allows eight archives for lost items.
+        assert!(site.directory.archives.len() <= 2 + 8, "{:?}", site.directory.archives.keys());
     }
 }

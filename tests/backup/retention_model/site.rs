@@ -14,6 +14,7 @@ use veritar_core::{TableSize, TableSizes};
 use veritar_history::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
 use veritar_history::{Baseline, Census, CensusTaker, DatabaseSize, ItemChoices};
 
+use super::commands::check_commands;
 use super::oracle::check_deletion;
 use super::world::{Archive, Dump, Event, HOUR, Host, World};
 
@@ -121,6 +122,16 @@ impl Site {
             Event::ClockJump { host, days } => world.host(host).clock_error = days * 24 * HOUR,
         }
         Ok(())
+    }
+
+    pub fn check_commands(&self) -> Result<(), String> {
+        let mut inventory = self.inventory();
+        for (stored, archive) in inventory.archives.iter_mut().zip(&self.world.archives) {
+            if !archive.is_moved {
+                stored.condition = if archive.is_rotten { ArchiveCondition::Damaged } else { ArchiveCondition::Intact };
+            }
+        }
+        self.history.series().iter().try_for_each(|series| check_commands(&inventory, series, &self.policy))
     }
 
     /// Does what a backup does before the product runs. Returns its receipt and the archive that it would write.

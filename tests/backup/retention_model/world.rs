@@ -212,6 +212,12 @@ impl Random {
         }
     }
 
+    /// A policy without `--keep-within`, whose result depends on the gaps between the remaining archives.
+    pub fn counting_policy(&mut self) -> Retention {
+        let policy = self.policy();
+        Retention { last: policy.last.max(1), within_days: 0, ..policy }
+    }
+
     /// An event at a site that mostly makes incremental backups.
     pub fn event_with_chains(&mut self) -> Event {
         match (self.below(6), self.event()) {

@@ -13,7 +13,7 @@ use veritar_core::{
     Finding, Location, base_name_str, counted, escaped_message, escaped_short, human_bytes, human_duration,
     shell_quoted,
 };
-use veritar_history::document::{ArchiveRecord, is_much_smaller};
+use veritar_history::document::ArchiveRecord;
 use veritar_history::{CLOCK_TOLERANCE, ChainLink, Schedule, TimeSource, intended_path};
 
 use super::backup::{self, Backup, Condition};
@@ -325,7 +325,14 @@ impl<'a> Checks<'a> {
         }
         // The receipt also knows the sizes of the backups that retention has deleted.
         let backup = self.backups.get(position)?;
-        backup.content_bytes.zip(self.record(backup)?.receipt.as_ref()?.shrank_from)
+        let (content_bytes, receipt) = (backup.content_bytes?, self.record(backup)?.receipt.as_ref()?);
+        Some((receipt.shrank_to.unwrap_or(content_bytes), receipt.shrank_from?))
+    }
+
+    /// Whether `veritar backup` took the archive for a possible increment, and the user has not said what it is.
+    fn may_lack_old_files(&self, backup: &Backup) -> bool {
+        let receipt = self.record(backup).and_then(|record| record.receipt.as_ref());
+        backup.has_only_new_files && receipt.is_some_and(|receipt| receipt.looks_incremental)
     }
 
     /// Checks the size of the newest full backup. Without an intact one, [`Self::check_condition`] has reported an
@@ -339,9 +346,15 @@ impl<'a> Checks<'a> {
             return self.add(finding(&code::AUDIT_NEWEST_SHRUNK, compare(size, usual))).then_some(UsualSize);
         }
 
-        let size = full.compared_bytes?;
-        if let Some(decline) = self.shrank_long_ago.filter(|decline| is_much_smaller(size, decline.usual))
+        if self.may_lack_old_files(full) {
+            let message = format!("{} lacks the old files of the last full backup", full.name());
+            return self.add(finding(&code::AUDIT_NEWEST_SHRUNK, message)).then_some(UsualSize);
+        }
+
+        let size = full.size()?;
+        if let Some(decline) = self.shrank_long_ago
             && let Some(larger) = self.backups.get(decline.last_usual).filter(|larger| !larger.is_deleted)
+            && let Some((size, _)) = larger.size().and_then(|earlier| size.change_since(earlier).shrinkage())
         {
             let message = format!("{} up to {}", compare(size, decline.usual), larger.name());
             self.add(finding(&code::AUDIT_SHRUNK, message));
@@ -546,7 +559,8 @@ impl<'a> Checks<'a> {
         let mut best = None;
         for (position, backup) in self.backups.iter().enumerate().rev() {
             let Ok(full) = self.chain(position) else { continue };
-            let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && self.shrinkage(full).is_some();
+            let lacks_files = self.backups.get(full).is_some_and(|full| self.may_lack_old_files(full));
+            let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && (lacks_files || self.shrinkage(full).is_some());
             let has_failed = is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
             if !has_shrunk && !has_failed && !is_in_future(backup, self.options) {
                 best = Some(position);

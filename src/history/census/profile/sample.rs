@@ -15,9 +15,9 @@ pub struct Sample(Vec<SampledFile>);
 /// One version of a file. Two values are equal if the file has not changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SampledFile {
-    path: u32,
+    pub(crate) path: u32,
     /// The low bits of the size.
-    bytes: u32,
+    pub(crate) bytes: u32,
     modified: u32,
 }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use veritar_core::{TableSizes, normalized};
 
 use super::database::{DatabaseSize, MAX_DATABASES, MAX_TABLES};
+use super::fingerprint::Fingerprint;
 use super::items::{Census, Item, ItemKind};
 use super::names::{is_archive_name, is_database_name, is_spare_copy, may_hold_items, stable_file_name};
 use super::place::{Place, joined};
@@ -37,6 +38,7 @@ pub struct CensusTaker {
     pending: HashMap<Vec<u8>, Item>,
     pending_bytes: usize,
     directories: Selection<MAX_DIRECTORIES>,
+    periods: Selection<MAX_DIRECTORIES>,
     databases: Selection<MAX_DATABASES>,
     tables: Selection<MAX_TABLES>,
     /// The time and the file name of the newest member for each name. An archive can hold the dumps of several days.
@@ -47,12 +49,18 @@ pub struct CensusTaker {
     small_files: Vec<String>,
     volatile_bytes: u64,
     is_incremental: bool,
+    takes_fingerprints: bool,
     named: Option<Box<NamedPaths>>,
 }
 
 impl CensusTaker {
     fn at(place: Place) -> Self {
-        Self { place, ..Self::default() }
+        Self { place, takes_fingerprints: true, ..Self::default() }
+    }
+
+    /// Identifies some files of each directory, which retention needs to see that lost files have returned.
+    pub fn take_fingerprints(&mut self) {
+        self.takes_fingerprints = true;
     }
 
     /// Gives the census an item for each of these paths in the archive. Call this before any member is added.
@@ -67,6 +75,12 @@ impl CensusTaker {
             named.add_file(&path, bytes);
         }
         let (directory, name) = split_path(&path);
+        let fingerprint = self.takes_fingerprints.then(|| {
+            let mut fingerprint = Fingerprint::default();
+            self.place.move_to(directory);
+            fingerprint.add_file(self.place.name(), name, bytes);
+            fingerprint
+        });
         let files = match self.pending.get_mut(directory) {
             Some(files) => files,
             None => self.begin_directory(directory),
@@ -74,6 +88,9 @@ impl CensusTaker {
         let is_volatile = files.is_volatile || is_volatile_file(name);
         if is_volatile == files.is_volatile {
             files.add_file(short_hash(name), bytes);
+            if let Some(fingerprint) = fingerprint {
+                files.fingerprint.merge(fingerprint);
+            }
         }
         if is_volatile {
             self.volatile_bytes = self.volatile_bytes.saturating_add(bytes);
@@ -157,6 +174,7 @@ impl CensusTaker {
             Some(newest) => {
                 *newest = age;
                 self.directories.remove(&parent);
+                self.periods.remove(&parent);
                 self.databases.remove(&parent);
                 self.tables.remove(&parent);
             }
@@ -187,6 +205,10 @@ impl CensusTaker {
                 ItemKind::Table => self.tables.add(&path, item),
             };
         }
+        for (name, item) in &inner.periods {
+            self.periods.add(&joined(&parent, name), *item);
+        }
+        self.periods.cut_at(inner.period_cut.map(|cut| cut.below(&parent)));
         self.directories.cut_at(inner.directory_cut.map(|cut| cut.below(&parent)));
         self.databases.cut_at(inner.database_cut.map(|cut| cut.below(&parent)));
         self.tables.cut_at(inner.table_cut.map(|cut| cut.below(&parent)));
@@ -199,6 +221,11 @@ impl CensusTaker {
             self.pending.drain().filter(|(_, files)| files.count.is_some()).collect();
         for (directory, files) in in_order {
             self.place.move_to(&directory);
+            if !files.is_volatile {
+                for (name, period) in self.place.periods() {
+                    self.periods.add(&name, Item { period: Some(period), ..files });
+                }
+            }
             for (name, _) in
                 self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
             {
@@ -221,6 +248,8 @@ impl CensusTaker {
             directory_cut: self.directories.cut,
             database_cut: self.databases.cut,
             table_cut: self.tables.cut,
+            period_cut: self.periods.cut,
+            periods: self.periods.into_items().collect(),
             items: self
                 .tables
                 .into_items()

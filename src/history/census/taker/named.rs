@@ -65,8 +65,10 @@ impl NamedPaths {
         let is_volatile = self.place.innermost().is_volatile() || is_volatile_file(name);
         let Some(totals) = self.totals.get_mut(self.place.named_path()) else { return };
         totals.all.add_file(short_hash(name), bytes);
+        totals.all.fingerprint.add_file(self.place.name(), name, bytes);
         if !is_volatile {
             totals.stable.add_file(short_hash(name), bytes);
+            totals.stable.fingerprint.add_file(self.place.name(), name, bytes);
         }
         if let Some(shadowed) = self.shadowed_for(path) {
             shadowed.add_file(path, bytes);

@@ -1,0 +1,155 @@
+//! Tells a lost item that has returned from one whose place other data has taken.
+//!
+//! Enough new files or rows end the warning about a loss, and are then tracked under its name. The loss is then
+//! *superseded*. Its last copy stays protected, unless the old data is shown to be back.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::acceptance::ItemChoices;
+use super::comparison::Baseline;
+use super::loss::{Loss, Sighting};
+use super::tracked::Tracked;
+use crate::census::{Census, Item, ItemKind, ancestors};
+use crate::size::is_nearly_all;
+
+/// A loss that is no longer reported, although its data has not returned.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct SupersededLoss {
+    pub(super) loss: Loss,
+    /// The item in the last backup that had it.
+    item: Item,
+}
+
+/// Whether a backup has all files of its source, in a job that only seems to be incremental.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Completeness {
+    /// Nothing suggests that the job is incremental.
+    Assumed,
+    /// The backup may be an increment.
+    Doubtful,
+    /// The backup has the files of the last full one.
+    Proved,
+}
+
+impl Baseline {
+    /// Updates the superseded losses with the next `census`, before the items are.
+    pub(super) fn find_superseded(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
+        let mut superseded = std::mem::take(&mut self.superseded);
+        superseded.extend(self.losses.iter().filter_map(|loss| self.superseded_now(loss, census, previous)));
+        superseded
+            .extend(self.items.iter().filter_map(|(name, tracked)| self.replaced(name, tracked, census, previous)));
+        superseded.retain(|SupersededLoss { loss, item }| {
+            let has_returned = census.items.get(&loss.name).is_some_and(|now| has_same_files(item, now));
+            // The acceptance of a later loss in the same place does not cover this one.
+            let mut accepted = choices.accepted.iter().filter(|accepted| !accepted.is_after(loss.began()));
+            !has_returned && !accepted.any(|accepted| self.covers(accepted, loss))
+        });
+
+        // An item that is lost again and again must not fill the disk, so only its largest loss is exempt from limits.
+        superseded.sort_by_key(|SupersededLoss { loss, .. }| (Reverse(loss.bytes), loss.last.sequence));
+        let mut exempt = BTreeSet::new();
+        for SupersededLoss { loss, .. } in &mut superseded {
+            if loss.is_always_protected() && !exempt.insert(loss.name.clone()) {
+                (loss.is_severe, loss.is_named) = (false, false);
+            }
+        }
+        self.superseded = superseded;
+    }
+
+    /// Forgets the superseded losses that are only the coming and going of files in increments.
+    pub(super) fn allow_for_increments(&mut self, completeness: Completeness, previous: &Sighting) {
+        let last_full = self.last_complete.take();
+        let first_forgotten = match completeness {
+            Completeness::Assumed => None,
+            Completeness::Doubtful => {
+                self.last_complete = last_full.or(Some(previous.sequence));
+                self.last_complete.map(|sequence| sequence.saturating_add(1))
+            }
+            Completeness::Proved => last_full,
+        };
+        if let Some(first) = first_forgotten {
+            self.superseded
+                .retain(|SupersededLoss { loss, .. }| loss.last.sequence < first || loss.has_emptied_database());
+        }
+    }
+
+    /// Returns what the tracking of a lost item would overlook in this backup: the loss itself if it ends without a
+    /// return, or else the loss of the data that has arrived in its place.
+    fn superseded_now(&self, loss: &Loss, census: &Census, previous: &Sighting) -> Option<SupersededLoss> {
+        let tracked = self.items.get(&loss.name).filter(|tracked| tracked.last.as_ref() == Some(&loss.last))?;
+        let now = census.items.get(&loss.name).filter(|now| now.amount() > 0);
+        let is_size_known = !census.is_incremental;
+        let unreported = Loss { is_reported: false, ..loss.clone() };
+        if let Some(now) = now.filter(|now| !tracked.has_collapsed(now, is_size_known)) {
+            let has_returned = !loss.has_rest && self.is_same_database_or_file(loss, &tracked.item, now, census);
+            return (!has_returned).then_some(SupersededLoss { loss: unreported, item: tracked.item });
+        }
+
+        let newcomer = tracked.newcomer()?;
+        let is_lost = match now {
+            Some(now) => newcomer.has_collapsed(now, is_size_known),
+            None => census.proves_absence(&loss.name, &newcomer.item, tracked.rank),
+        };
+        let Item { count, bytes, .. } = newcomer.item;
+        let since = Some(self.latest().time);
+        let loss = Loss { count, bytes, last: previous.clone(), since, is_protected: true, ..unreported };
+        is_lost.then_some(SupersededLoss { loss, item: newcomer.item })
+    }
+
+    /// Returns the loss of a directory that was emptied and partly refilled between two backups. It is not reported,
+    /// because the few sampled files may also have gone with a clean-up.
+    fn replaced(&self, name: &str, tracked: &Tracked, census: &Census, previous: &Sighting) -> Option<SupersededLoss> {
+        let is_size_known = !census.is_incremental;
+        let now = census.items.get(name)?;
+        if !tracked.is_replaced_by(now) || tracked.has_collapsed(now, is_size_known) {
+            return None;
+        }
+        // A subdirectory that explains the change is judged by itself.
+        let has_changed = |(inner, tracked): (&String, &Tracked)| {
+            let is_inside = tracked.last.is_none() && ancestors(inner).any(|parent| parent == name);
+            is_inside && census.items.get(inner).is_none_or(|now| now.amount() <= tracked.item.amount() / 2)
+        };
+        if self.items.iter().any(has_changed) {
+            return None;
+        }
+        let (last, since) = (previous.clone(), Some(self.latest().time));
+        let loss = Loss { last, since, has_rest: true, is_reported: false, ..self.loss(name, tracked) };
+        Some(SupersededLoss { loss, item: tracked.item })
+    }
+
+    /// Whether an absent database or named file is back with about its old size, and its tables with their old rows.
+    fn is_same_database_or_file(&self, loss: &Loss, before: &Item, now: &Item, census: &Census) -> bool {
+        let mut tables = self.items.iter().filter(|(name, table)| {
+            let is_inside = ancestors(name).any(|parent| parent == loss.name);
+            is_inside && !table.item.is_volatile && table.last.as_ref() == Some(&loss.last)
+        });
+        matches!(before.kind, ItemKind::Database | ItemKind::File)
+            && has_as_much(before, now)
+            && tables.all(|(name, table)| {
+                let now = census.items.get(name);
+                now.is_some_and(|now| is_nearly_all(now.amount(), table.item.amount()))
+            })
+    }
+}
+
+fn has_as_much(before: &Item, now: &Item) -> bool {
+    before.kind == now.kind && is_nearly_all(now.amount(), before.amount()) && is_nearly_all(now.bytes, before.bytes)
+}
+
+fn has_same_files(before: &Item, now: &Item) -> bool {
+    match before.kind {
+        ItemKind::Database | ItemKind::Table | ItemKind::Unread => false,
+        // Named files, inner archives and the receipts of earlier releases have no fingerprint.
+        _ if before.fingerprint.is_empty() => {
+            (before.kind, before.count, before.bytes, before.names) == (now.kind, now.count, now.bytes, now.names)
+        }
+        _ => has_as_much(before, now) && before.fingerprint.is_found_in(now.fingerprint),
+    }
+}

@@ -1,0 +1,212 @@
+//! A job makes full, incremental and differential backups with `tar --newer`, in its command or in a script file.
+//!
+//! The oracle extracts the archives that are left. Each must restore the files that the source had in its night, and
+//! old chains must go.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use support::by_tier;
+use veritar_backup::{IncrementalMode, LevelEvidence, Retention};
+use veritar_history::document::{PathPresence, Scope};
+use veritar_history::{DatedSample, Facts, ItemChoices, PathSample};
+
+use super::directory::{Directory, Files, Run};
+use super::first_seed;
+use super::world::{HOUR, Random};
+
+const DAY: u64 = 24 * HOUR as u64;
+
+/// Where the option stands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Spelling {
+    OwnCommand,
+    OneBranch,
+    ScriptFile,
+    /// veritar sees neither the option nor the files.
+    Hidden,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Level {
+    Full,
+    Incremental,
+    Differential,
+}
+
+/// The truth about one backup.
+struct Night {
+    source: Files,
+    full_backup: String,
+}
+
+struct Site {
+    directory: Directory,
+    spelling: Spelling,
+    policy: Retention,
+    now: u64,
+    /// The version of a file is the time of its last change.
+    source: Files,
+    /// When each file last got a new owner, which `--newer` counts as a change.
+    status_changes: Files,
+    last_full: (String, u64),
+    nights: BTreeMap<String, Night>,
+}
+
+impl Site {
+    fn new(spelling: Spelling, policy: Retention, source: Files) -> Self {
+        let (directory, status_changes, last_full, nights) = Default::default();
+        Self { directory, spelling, policy, now: 1000 * DAY, source, status_changes, last_full, nights }
+    }
+
+    fn back_up(&mut self, level: Level) -> Result<(), String> {
+        let since = match level {
+            Level::Full => 0,
+            Level::Incremental => self.now - DAY,
+            Level::Differential => self.last_full.1,
+        };
+        let mut files = self.source.clone();
+        files.retain(|path, changed| *changed > since || self.status_changes.get(path) > Some(&since));
+        let mut sample = PathSample::default();
+        for (path, changed) in &files {
+            sample.add_file(path.as_bytes(), 1, *changed as i64);
+        }
+
+        let has_option =
+            self.spelling == Spelling::OneBranch || (self.spelling == Spelling::OwnCommand && level != Level::Full);
+        let evidence = LevelEvidence {
+            mode: has_option.then_some(&IncrementalMode::Newer(None)),
+            snapshot: None,
+            period: None,
+            cutoff: None,
+            facts: &Facts::default(),
+            files: (self.spelling != Spelling::Hidden)
+                .then_some(DatedSample { sample: &sample, time: self.now as i64 }),
+            content_bytes: u64::MAX,
+            has_own_directories: true,
+            follows_failed_run: false,
+        };
+        let run = Run {
+            time: self.now as i64,
+            scope: Some(Scope::default()),
+            named_paths: Vec::new(),
+            files,
+            level: Some(evidence),
+            choices: ItemChoices::default(),
+            policy: self.policy,
+        };
+        let (name, _) = self.directory.back_up(run, &|_| PathPresence::Gone);
+        if level == Level::Full {
+            self.last_full = (name.clone(), self.now);
+        }
+        self.nights.insert(name, Night { source: self.source.clone(), full_backup: self.last_full.0.clone() });
+        self.now += DAY;
+        self.directory.archives.keys().try_for_each(|archive| self.check_restore(archive))
+    }
+
+    fn check_restore(&self, archive: &String) -> Result<(), String> {
+        let Night { source, full_backup } = &self.nights[archive];
+        let chain = || self.directory.archives.range::<String, _>(full_backup..=archive).rev();
+        match source.iter().find(|(path, version)| chain().find_map(|(_, files)| files.get(*path)) != Some(version)) {
+            Some((path, _)) => Err(format!("{archive} cannot restore {path}: {:?}", self.directory.archives.keys())),
+            None => Ok(()),
+        }
+    }
+
+    fn work_for_a_day(&mut self, random: &mut Random) {
+        let time = self.now - 1 - random.below(20 * HOUR as usize) as u64;
+        self.source.insert("app/journal".to_owned(), time);
+        for _ in 0..random.below(4) {
+            let path = self.source.keys().nth(random.below(self.source.len())).unwrap().clone();
+            match random.below(12) {
+                0 if path != "app/journal" => _ = self.source.remove(&path),
+                1 => _ = self.status_changes.insert(path, time),
+                2..=6 => _ = self.source.insert(path, time),
+                _ => _ = self.source.insert(format!("{path}n"), time),
+            }
+        }
+    }
+}
+
+fn old_files(count: usize, random: &mut Random) -> Files {
+    let file =
+        |number: usize| (format!("{}/f{number}", ["app", "doc"][number % 2]), (1 + random.below(900)) as u64 * DAY);
+    (0..count).map(file).collect()
+}
+
+/// Plays one history. Returns whether only the chains are left that the policy keeps a part of, or the first violation.
+fn play(seed: u64, spelling: Spelling) -> Result<bool, String> {
+    let mut random = Random::new(seed);
+    let mut site = Site::new(spelling, random.counting_policy(), old_files(20 + random.below(30), &mut random));
+    let levels = [&[Level::Incremental][..], &[Level::Differential], &[Level::Incremental, Level::Differential]];
+    let levels = levels[random.below(levels.len())];
+    for night in 0..16 {
+        site.work_for_a_day(&mut random);
+        let level = if night == 0 || random.below(4) == 0 { Level::Full } else { levels[random.below(levels.len())] };
+        site.back_up(level)?;
+    }
+
+    site.directory.check_commands(&site.policy)?;
+    let beyond = site.directory.beyond_policy(&site.policy);
+    let by_policy =
+        site.directory.archives.keys().filter(|archive| beyond.iter().all(|kept| kept.archive != **archive));
+    let chains: BTreeSet<&String> = by_policy.map(|archive| &site.nights[archive].full_backup).collect();
+    Ok(beyond.iter().all(|kept| chains.contains(&site.nights[&kept.archive].full_backup)))
+}
+
+#[test]
+fn each_archive_keeps_its_chain_and_old_chains_go() {
+    for spelling in [Spelling::OwnCommand, Spelling::OneBranch, Spelling::ScriptFile] {
+        let (first, count) = (first_seed(), by_tier(30, 10_000));
+        let is_tidy =
+            |seed: &u64| play(*seed, spelling).unwrap_or_else(|error| panic!("seed {seed}, {spelling:?}: {error}"));
+        // After many old files, or the oldest one, were deleted, only the user can confirm a full backup.
+        let tidy = (first..first + count).filter(is_tidy).count() as u64;
+        println!("{spelling:?}: {tidy} of {count} histories keep no further chain");
+        assert!(tidy * 10 >= count * 9, "{spelling:?}");
+    }
+}
+
+#[test]
+fn the_oracle_notices_increments_that_veritar_cannot_see() {
+    assert!((0..20).any(|seed| play(seed, Spelling::Hidden).is_err()));
+}
+
+#[test]
+fn a_wrong_hint_keeps_only_the_last_full_backup() {
+    let mut random = Random::new(0);
+    let mut site =
+        Site::new(Spelling::ScriptFile, Retention { last: 2, ..Retention::default() }, old_files(99, &mut random));
+    site.back_up(Level::Full).unwrap();
+    site.source = (0..30).map(|number| (format!("app/new{number}"), site.now - 9)).collect();
+    for night in 0..20 {
+        site.source.remove(&format!("app/new{night}"));
+        site.source.insert(format!("app/later{night}"), site.now - 1);
+        site.back_up(Level::Full).unwrap();
+    }
+    assert_eq!(Vec::from_iter(site.directory.archives.keys()), ["archive000", "archive019", "archive020"]);
+}
+
+#[test]
+fn a_job_that_packs_other_files_each_night_is_not_incremental() {
+    for days_kept in 1..5 {
+        let mut site = Site::new(Spelling::ScriptFile, Retention { last: 2, ..Retention::default() }, Files::new());
+        for night in 0..12 {
+            let now = site.now;
+            site.source.retain(|_, changed| now - *changed < days_kept * DAY);
+            site.source.extend((0..4).map(|part| (format!("export/n{night}p{part}"), now - 1)));
+            site.back_up(Level::Full).unwrap();
+        }
+        assert_eq!(site.directory.archives.len(), 2, "{days_kept}");
+    }
+}
+
+#[test]
+fn a_few_old_files_among_many_that_change_daily_keep_their_full_backup() {
+    let source = Files::from([("app/key".to_owned(), DAY)]);
+    let mut site = Site::new(Spelling::OwnCommand, Retention { last: 1, ..Retention::default() }, source);
+    for level in [Level::Full, Level::Incremental, Level::Incremental] {
+        let now = site.now;
+        site.source.extend((0..20_000).map(|number| (format!("app/graph{number}"), now - 1)));
+        site.back_up(level).unwrap();
+    }
+}
