@@ -270,7 +270,7 @@ fn hint_for_unknown_rules(name: &str) -> String {
 
     let sets = built_in_rules().iter().filter(|set| set.product() == base && set.is_detectable());
     let versions: Vec<String> = sets.map(|set| format!("{} ({})", set.id(), set.title())).collect();
-    format!("`--rules {base}` selects the right one of {}; `veritar rules list` shows all", versions.join(", "))
+    format!("did you mean {base}? It selects the right one of {}; `veritar rules list` shows all", versions.join(", "))
 }
 
 /// Reads a rule file and its bases, which are the rule sets that it extends. A base whose name ends with `.toml` is a

@@ -97,7 +97,7 @@ fn an_encrypted_series_keeps_the_last_copy_without_naming_it() {
     }
     let archives = || shell.ok("ls b/*.gpg").lines().count();
     assert_eq!((archives(), shell.run("grep -E 'customers|orders|uploads' b/*.json").0), (2, 1));
-    assert_eq!(shell.ok("veritar status b").matches("one table with 40 rows").count(), 1);
+    assert_eq!(shell.ok("veritar status b").matches("one table with 40 rows is missing").count(), 1);
     let audited = || json_of(&shell, "veritar audit b --passphrase-file key").1["series"][0]["lost_items"].take();
     assert_eq!(lost_names(&audited()), ["shop.db/customers"]);
 
@@ -106,17 +106,17 @@ fn an_encrypted_series_keeps_the_last_copy_without_naming_it() {
 }
 
 #[test]
-fn retention_keeps_five_archives_for_directories_and_announces_the_next_to_go() {
+fn retention_keeps_eight_archives_for_directories_and_announces_the_next_to_go() {
     let backup = "veritar backup command --name app --path site --to b --unencrypted --keep-last 1 2>&1";
     let shell = Shell::new(
-        "mkdir -p b site/d{1..6}; seq 9999 > site/data; for n in {1..6}; do seq $n | tee site/d$n/${n}{a,b,c}; done",
+        "mkdir -p b site/d{1..9}; seq 9999 > site/data; for n in {1..9}; do seq $n | tee site/d$n/${n}{a,b,c}; done",
     );
     shell.ok(backup);
     let first = shell.ok("cd b; ls *.tar");
-    for lost in 1..=6 {
+    for lost in 1..=9 {
         let output = shell.ok(&format!("rm -r site/d{lost}; {backup}"));
-        assert_eq!(output.contains(&format!("{} is no longer kept", first.trim())), lost == 5, "{output}");
-        assert_eq!(shell.ok("ls b/*.tar").lines().count(), 1 + lost.min(5));
+        assert_eq!(output.contains(&format!("{} is no longer kept", first.trim())), lost >= 8, "{output}");
+        assert_eq!(shell.ok("ls b/*.tar").lines().count(), 1 + lost.min(8));
     }
 }
 

@@ -352,14 +352,16 @@ fn receipts_have_all_fields_of_their_schema() {
     let schema = receipt_schema();
     let machine = Machine::new();
     // Only a later backup has earlier sizes, and only an entry of a plan has `plan_entry`. The other missing fields are
-    // those of backups of files and commands.
+    // those of backups of files and commands, and of retention.
     machine.backup(&["--archive-name", "first"]);
     machine.backup(&["--archive-name", "a", "--redundancy", "1%"]);
     let stored = std::fs::read(machine.target().join("a.tar.gpg.manifest.json")).unwrap();
     let stored: Value = serde_json::from_slice(&stored).unwrap();
     assert_eq!(validate(&schema, &stored, &schema), None);
     let keys = |value: &Value| value.as_object().unwrap().keys().cloned().collect::<BTreeSet<_>>();
-    let missing = ["chain", "changed_files", "job", "plan_entry", "scope"].map(str::to_owned);
+    let missing =
+        ["chain", "changed_files", "job", "kept_beyond_policy", "paths", "plan_entry", "possible_chain", "scope"]
+            .map(str::to_owned);
     assert_eq!(&keys(&schema["properties"]) - &keys(&stored), BTreeSet::from(missing));
     // Receipts of the first release lack some.
     let required = schema["required"].as_array().unwrap().iter().map(|key| key.as_str().unwrap().to_owned());

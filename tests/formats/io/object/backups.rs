@@ -286,7 +286,9 @@ fn the_steps_for_an_sqlite_file_in_a_store_need_its_log() {
     let directory = scratch();
     let upload = "mkdir copy; sqlite3 app.db 'PRAGMA journal_mode=WAL' 'CREATE TABLE t AS SELECT 1' \
         'PRAGMA wal_checkpoint(TRUNCATE)' 'INSERT INTO t VALUES (2), (3)' '.system cp app.db app.db-wal copy'
-        for file in app.db app.db-wal; do curl -X PUT --data-binary @copy/$file BUCKET/sqlite/$file; done";
+        for file in app.db app.db-wal; do
+            curl -X PUT -H x-amz-content-sha256:UNSIGNED-PAYLOAD --data-binary @copy/$file BUCKET/sqlite/$file
+        done";
     shell(&server, directory.path(), upload);
     let (_, report, _) = run(&server, &server.address, &["audit", "s3://backups/sqlite/", "--format", "json"]);
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();

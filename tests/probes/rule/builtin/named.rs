@@ -76,7 +76,7 @@ fn a_base_also_selects_among_the_rules_of_the_user() {
 fn an_unknown_version_is_not_corrected_to_another_one() {
     let (code, text, _) = with_corpus().run("veritar verify corpus/good/ucp-mke-3.4.5.tar --rules ucp-3.8 2>&1");
     assert_eq!(code, 2);
-    assert!(text.contains("--rules ucp`") && text.contains("ucp-3.2"), "{text}");
+    assert!(text.contains("did you mean ucp?") && text.contains("ucp-3.2"), "{text}");
 }
 
 #[test]
