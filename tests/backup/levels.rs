@@ -124,6 +124,12 @@ fn an_unchanged_directory_shows_that_a_script_has_left_out_a_file() {
 }
 
 #[test]
+fn a_new_exclusion_is_no_increment() {
+    let output = run(&old_site(), "touch -d yesterday app; night -- tar -c app; night -- tar -c --exclude 'page*' app");
+    assert!(output.contains("leaves out page*") && !output.contains("--full"), "{output}");
+}
+
+#[test]
 fn a_rebuilt_site_is_no_increment() {
     let site = old_site();
     run(

@@ -33,7 +33,7 @@ pub(super) struct Content<'a> {
     cutoff: Option<Timestamp>,
     previous: Option<Sampled<'a>>,
     last_full: Option<Sampled<'a>>,
-    /// Whether the job has an archive with more than twice the data.
+    /// Whether the series has an archive with more than twice the data.
     has_larger_archive: bool,
 }
 
@@ -42,7 +42,7 @@ impl<'a> Content<'a> {
     pub(super) fn of(evidence: &LevelEvidence<'a>, earlier: &EarlierBackups<'a>) -> Option<Self> {
         let own = evidence.files?;
         let sampled = |receipt: &&'a Receipt| Sampled::load(receipt, earlier);
-        let mut sizes = earlier.of_job.iter().filter_map(|receipt| receipt.content_size());
+        let mut sizes = earlier.of_series.iter().filter_map(Receipt::content_size);
         Some(Self {
             own,
             earlier: *earlier,
@@ -55,7 +55,9 @@ impl<'a> Content<'a> {
 
     /// Whether the files show that the archive is a full backup.
     pub(super) fn is_full(&self) -> bool {
-        let full_time = self.last_full.as_ref().map(|full| full.receipt.created);
+        // Another job of the series may have made the full backup.
+        let base = self.last_full.as_ref().map(|full| full.receipt).or(self.earlier.of_series.first());
+        let full_time = base.map(|base| base.created);
         if self.cutoff.zip(full_time).is_some_and(|(cutoff, full)| full.duration_since(cutoff) <= MAX_OVERLAP) {
             return false;
         }

@@ -95,7 +95,10 @@ pub fn record_level<'a>(receipt: &mut Receipt, evidence: &LevelEvidence<'a>, ear
     }
     let content = Content::of(evidence, earlier);
     if evidence.mode.is_none() && tars.is_empty() {
-        receipt.possible_chain = content.and_then(|content| content.possible_position());
+        // A narrower scope explains the missing files.
+        if previous.is_some_and(|previous| receipt.covers(previous)) {
+            receipt.possible_chain = content.and_then(|content| content.possible_position());
+        }
         return Level { may_omit_unlisted_files: false, is_in_doubt: receipt.looks_incremental() };
     }
     let content = content.filter(|content| !content.has_new_inner_archive());

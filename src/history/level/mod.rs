@@ -19,6 +19,9 @@ const DAY: i64 = 24 * 60 * 60;
 /// Even the increments of a monthly cycle have few files that are older than this.
 const LONGEST_CYCLE: i64 = 35 * DAY;
 
+/// At least this fraction of the files in an increment are new. The others were moved, or have a new owner.
+const NEW_FILES_DIVISOR: usize = 4;
+
 /// A rebuild changes the number of files by at most this fraction.
 const REBUILD_DIVISOR: u64 = 4;
 
@@ -99,10 +102,12 @@ impl DatedSample<'_> {
         has_as_many && self.fate_of(full, |_| true).left_out == 0
     }
 
-    /// Whether this has only new files, and has left out files of the `full` backup, or lacks most of its old ones.
+    /// Whether this has left out files of the `full` backup, or has new files and lacks most of its old ones.
     pub fn looks_like_increment_of(self, full: Self) -> bool {
-        let all = self.fate_of(full, |_| true);
-        if all.left_out > all.unchanged && !self.is_mostly_older_than(full.time) {
+        // A cleared cache is no hint, unless the backup has nothing else.
+        let stable = self.fate_of(full, |file| !file.is_volatile);
+        let all = if stable.total() > 0 { stable } else { self.fate_of(full, |_| true) };
+        if all.left_out > all.unchanged {
             return true;
         }
 
@@ -110,7 +115,9 @@ impl DatedSample<'_> {
         let previous_run = full.sample.previous_backup.unwrap_or(i64::MAX);
         let old_before = (full.time - DAY.max(self.time - full.time)).min(previous_run);
         if full.is_mostly_older_than(old_before) && all.missing > all.present() {
-            return !self.is_mostly_older_than(old_before) || self.begins_after(&all);
+            let sampled = self.sample.paths().len();
+            let new_files = sampled - self.count_older_than(old_before);
+            return new_files * NEW_FILES_DIVISOR >= sampled || self.begins_after(&all);
         }
 
         // A young tree has no old files, but its increments are much smaller.

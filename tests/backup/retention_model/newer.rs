@@ -172,6 +172,16 @@ fn the_oracle_notices_increments_that_veritar_cannot_see() {
 }
 
 #[test]
+fn a_small_increment_with_moved_old_files_keeps_its_full_backup() {
+    let policy = Retention { last: 1, ..Retention::default() };
+    let mut site = Site::new(Spelling::ScriptFile, policy, old_files(20, &mut Random::new(0)));
+    site.back_up(Level::Full).unwrap();
+    site.source.insert("app/journal".to_owned(), site.now - 1);
+    site.status_changes = ["app/f2", "doc/f3", "doc/f5"].map(|path| (path.to_owned(), site.now - 1)).into();
+    site.back_up(Level::Incremental).unwrap();
+}
+
+#[test]
 fn a_wrong_hint_keeps_only_the_last_full_backup() {
     let mut random = Random::new(0);
     let mut site =
