@@ -89,6 +89,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/swarm",
             "backup/ucp/output_dir.rs",
             "backup/product_file.rs",
+            "backup/level/source_tree.rs",
             "backup/run/path_state.rs",
             "audit/rehearsals.rs",
             "audit/results/",

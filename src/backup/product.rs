@@ -13,7 +13,7 @@ use veritar_history::is_volatile_path;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::level::IncrementalMode;
+use crate::level::{IncrementalMode, SourceTree};
 use crate::run::Command;
 
 /// The maximum number of skipped or changed files that get a warning of their own.
@@ -118,6 +118,8 @@ pub struct Inspection {
     pub incremental_mode: Option<IncrementalMode>,
     /// The value of `--newer`, if the command always gives that option to tar.
     pub newer_than: Option<String>,
+    /// The files that the command may read on this machine.
+    pub source: SourceTree,
 }
 
 /// The format of the bytes that a product writes.

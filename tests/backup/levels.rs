@@ -1,6 +1,7 @@
 //! Incremental jobs with GNU tar. The oracle is the source directory, which the remaining archives must restore.
 
 use serde_json::Value;
+use support::sampled;
 use support::shell::Shell;
 
 /// `night COMMAND…` changes one file and backs up. tar compares times, so each step has a time of its own.
@@ -46,7 +47,7 @@ fn an_increment_without_a_listing_keeps_its_full_backup() {
         "sh -c 'tar -cg $PWD/state app/env app/dumps | cat'",
         "sh script",
     ];
-    for command in commands {
+    for command in sampled(4, commands) {
         let site = site();
         site.ok("echo 'tar -g state -c app/env app/dumps/orders' > script");
         run(&site, &format!("night -- {command}; night -- {command}; night -- {command}"));
@@ -78,6 +79,18 @@ fn old_site() -> Shell {
 }
 
 const EITHER_LEVEL: &str = r#"test -e stamp && since="--newer ./stamp"; tar -c $since app; touch stamp"#;
+
+#[test]
+fn an_increment_with_nearly_all_old_files_keeps_its_full_backup() {
+    let site = old_site();
+    site.ok("touch -d '80 days ago' app/page{7..30} app/dumps/old; sleep 0.02");
+    let night = format!("night -- sh -c '{EITHER_LEVEL}'");
+    run(&site, &format!("{night}; sleep 0.02; chmod u+w app/env app/page*; touch app/dumps/new; {night}"));
+    assert_steps_restore_the_source(&site);
+
+    run(&site, &format!("rm stamp app/dumps/old; {night}"));
+    assert_eq!(run(&site, "archives").lines().count(), 1);
+}
 
 #[test]
 fn one_command_can_make_full_and_incremental_backups() {
@@ -239,7 +252,7 @@ fn a_run_without_a_backup_breaks_the_chain() {
         (script, "refused back_up --discard-failed -- sh -c 'sh script; false'"),
         (script, "refused back_up -- sh -c 'sh script; kill -9 $PPID'"),
     ];
-    for (command, mishap) in mishaps {
+    for (command, mishap) in sampled(2, mishaps) {
         let site = site();
         site.ok("echo 'tar -g state -c app' > script");
         let output =

@@ -52,6 +52,7 @@ use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOption
 use self::launch::tool;
 
 pub use veritar_testkit::needs::{Need, has, skip};
+pub use veritar_testkit::tier::{by_tier, is_nightly, sampled};
 pub use veritar_testkit::{corpus, used_bytes};
 
 pub use self::programs::{
@@ -60,6 +61,10 @@ pub use self::programs::{
 
 /// The number of the user nobody, and of its group.
 pub const NOBODY: u32 = 65_534;
+
+/// `good/ucp-mke-3.4.5.tar` after `gpg --symmetric --s2k-count 1048576`, relative to the corpus. It opens 60 times as
+/// fast as the copy in `kept`, which has gpg's defaults.
+pub const ENCRYPTED_UCP: &str = "../tests/data/ucp-mke-3.4.5.tar.gpg";
 
 /// The top directory of the repository.
 pub fn root() -> PathBuf {
@@ -78,6 +83,11 @@ pub fn at(name: &str) -> String {
 
 pub fn passphrase() -> String {
     at("passphrase")
+}
+
+/// The path of a passphrase from which the debug build of `veritar backup` derives its key quickly.
+pub fn quick_passphrase() -> String {
+    root().join("tests/data/quick-passphrase").to_str().unwrap().to_owned()
 }
 
 pub fn scratch() -> TempDir {
@@ -123,16 +133,6 @@ pub fn as_nobody<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 /// The codes of all findings, in their order.
 pub fn finding_codes(outcome: &Outcome) -> Vec<&'static str> {
     outcome.findings.iter().map(|finding| finding.code.id).collect()
-}
-
-/// Whether `just nightly` runs the tests: it tries every case, asks other programs again, and also runs ignored tests.
-pub fn is_nightly() -> bool {
-    std::env::var_os("VERITAR_NIGHTLY").is_some()
-}
-
-/// The first value every day, the second at night.
-pub fn by_tier<T>(every_day: T, at_night: T) -> T {
-    if is_nightly() { at_night } else { every_day }
 }
 
 pub fn options(threads: usize) -> VerifyOptions {

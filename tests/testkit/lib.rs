@@ -13,6 +13,7 @@ pub mod depth;
 pub mod extraction;
 pub mod mangled;
 pub mod needs;
+pub mod tier;
 pub mod openpgp;
 pub mod openpgp_cases;
 pub mod openpgp_encrypted;

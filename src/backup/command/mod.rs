@@ -203,6 +203,7 @@ impl Product for CommandBackup {
             }
             inspection.incremental_mode = line.incremental_mode();
             inspection.newer_than = line.only_date();
+            inspection.source = line.source_tree();
         }
         if let Some(path) = path {
             inspection.facts.push(("path", escaped_path(path).to_string()));

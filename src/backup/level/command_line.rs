@@ -8,6 +8,8 @@ use std::path::PathBuf;
 use veritar_core::base_name_str;
 use veritar_history::document::Scope;
 
+use super::SourceTree;
+
 /// The short options of GNU tar that take a value.
 const OPTIONS_WITH_VALUE: &str = "bCfFgHIKLNTVX";
 
@@ -127,6 +129,10 @@ impl CommandLine {
             }
         }
         operands
+    }
+
+    pub(crate) fn source_tree(&self) -> SourceTree {
+        SourceTree::of_words(self.0.iter().flatten().map(String::as_str))
     }
 
     /// Adds the options that leave something out to `scope`.

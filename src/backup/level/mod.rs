@@ -8,9 +8,11 @@
 
 mod command_line;
 mod content;
+mod source_tree;
 
 pub(crate) use command_line::CommandLine;
 pub use command_line::IncrementalMode;
+pub use source_tree::SourceTree;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code;
@@ -45,6 +47,8 @@ pub struct LevelEvidence<'a> {
     pub period: Option<(Timestamp, Timestamp)>,
     /// The date that tar has certainly got with `--newer`, if it is known.
     pub cutoff: Option<Timestamp>,
+    /// The files that the command may have read on this machine.
+    pub source: &'a SourceTree,
     /// The facts about the archive.
     pub facts: &'a Facts,
     /// The files of the archive, if the command has written it as a tar.

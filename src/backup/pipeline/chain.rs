@@ -7,7 +7,7 @@ use veritar_history::document::{ChainPosition, Receipt};
 use veritar_verify::Verification;
 
 use super::snapshot::SnapshotFile;
-use crate::level::{EarlierBackups, IncrementalMode, LevelEvidence, may_be_incremental, record_level};
+use crate::level::{EarlierBackups, IncrementalMode, LevelEvidence, SourceTree, may_be_incremental, record_level};
 use crate::product::Inspection;
 use crate::publish::{Expired, PublishError, TargetDirectory};
 use crate::series::JoinedSeries;
@@ -26,6 +26,7 @@ pub(super) struct ChainWatch {
     newer_than: Option<Timestamp>,
     /// See [`LevelEvidence::cutoff`].
     cutoff: Option<Timestamp>,
+    source: SourceTree,
     /// The archive whose marker this run removes if it succeeds.
     marked_archive: Option<String>,
     follows_failed_run: bool,
@@ -58,7 +59,9 @@ impl ChainWatch {
             _ => None,
         };
         let cutoff = inspection.newer_than.as_ref().and_then(|date| newer_than.or_else(|| start_of_day(date)));
-        let mut watch = Self { mode, snapshot, newer_than, cutoff, marked_archive: None, follows_failed_run: false };
+        let source = inspection.source.clone();
+        let mut watch =
+            Self { mode, snapshot, newer_than, cutoff, source, marked_archive: None, follows_failed_run: false };
         let previous = series.peers(receipt).pop();
         if let Some(previous) = previous.filter(|previous| may_be_incremental(watch.mode.as_ref(), previous)) {
             watch.follows_failed_run = directory.mark_run_after(&previous.archive)?;
@@ -92,6 +95,7 @@ impl ChainWatch {
             snapshot: snapshot.as_ref(),
             period: self.newer_than.map(|start| (start, receipt.created)),
             cutoff: self.cutoff,
+            source: &self.source,
             facts: &verified.facts,
             has_own_directories: !is_packed && verified.inventory.directories > 0,
             follows_failed_run: self.follows_failed_run,

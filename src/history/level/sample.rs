@@ -2,7 +2,7 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -15,8 +15,11 @@ use crate::census::{Profile, is_archive_name, is_volatile_path, long_hash};
 /// With this many paths, the absence of one file in 200 is noticed 99 times out of 100.
 const MAX_PATHS: usize = 1024;
 
-/// The times of this many directories are remembered while an archive is read.
+/// This many directories are remembered while an archive is read.
 const MAX_DIRECTORIES: usize = 100_000;
+
+/// Their paths may take this much memory.
+const MAX_DIRECTORY_BYTES: usize = 16 << 20;
 
 /// Only the remainder of a size is stored, because a receipt is not encrypted.
 const SIZE_MODULUS: u64 = 251;
@@ -44,9 +47,18 @@ pub struct PathSample {
     /// The hashed paths and the times, in base64.
     #[schemars(with = "String")]
     paths: SortedPaths,
-    /// The modification times of the directories, by their hashes. Only the newest backup needs them.
+    /// The directories, by their hashes. Only the newest backup needs them.
     #[serde(skip)]
-    directories: HashMap<u32, i64>,
+    directories: HashMap<u32, Directory>,
+    /// The total length of their paths.
+    #[serde(skip)]
+    directory_bytes: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Directory {
+    path: Box<[u8]>,
+    modified: i64,
 }
 
 /// One version of a file. Two values are equal if the file has not changed.
@@ -98,14 +110,29 @@ impl PathSample {
 
     /// Adds a directory that was modified at this time, in seconds since 1970.
     pub fn add_directory(&mut self, path: &[u8], modified: i64) {
-        if self.directories.len() < MAX_DIRECTORIES {
-            self.directories.insert(hash_of(&normalized(path)), modified);
+        if self.directories.len() < MAX_DIRECTORIES && self.directory_bytes < MAX_DIRECTORY_BYTES {
+            let path = normalized(path);
+            self.directory_bytes += path.len();
+            self.directories.insert(hash_of(&path), Directory { path: path.into(), modified });
         }
+    }
+
+    /// Returns the directories of this archive in which files of an `earlier` one are missing.
+    pub fn directories_with_missing_files(&self, earlier: &Self) -> BTreeSet<&[u8]> {
+        let missing = earlier.paths().filter(|file| self.lacks(*file));
+        missing.filter_map(|file| self.directories.get(&file.directory)).map(|directory| &*directory.path).collect()
+    }
+
+    /// Returns the modification time of the file at `path` in an `earlier` archive, if this one lacks that file.
+    pub fn time_of_missing_file(&self, earlier: &Self, path: &[u8]) -> Option<i64> {
+        let position = earlier.position_of(hash_of(&normalized(path))).ok()?;
+        let file = earlier.paths().nth(position)?;
+        self.lacks(file).then(|| file.modified())
     }
 
     /// Returns when the directory of an earlier archive's `file` was last modified, if this archive has it.
     pub(super) fn directory_time(&self, file: SampledPath) -> Option<i64> {
-        self.directories.get(&file.directory).copied()
+        self.directories.get(&file.directory).map(|directory| directory.modified)
     }
 
     /// Whether the sample shows that the archive has no file with this path.

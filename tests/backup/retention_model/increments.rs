@@ -4,7 +4,7 @@
 //! give exactly the files that the source had.
 
 use support::by_tier;
-use veritar_backup::{IncrementalMode, LevelEvidence, Retention, SnapshotChange};
+use veritar_backup::{IncrementalMode, LevelEvidence, Retention, SnapshotChange, SourceTree};
 use veritar_history::document::{PathPresence, Scope};
 use veritar_history::{ChainLink, Facts, InnerSnapshotArchive, ItemChoices, SnapshotArchive};
 
@@ -58,6 +58,7 @@ impl Site {
             snapshot: (self.visibility == Visibility::SnapshotFile && self.notices_failures).then_some(&change),
             period: None,
             cutoff: None,
+            source: &SourceTree::default(),
             facts: &facts,
             files: None,
             content_bytes: 0,
@@ -153,7 +154,7 @@ fn play(seed: u64, notices_failures: bool) -> Result<usize, String> {
 
 #[test]
 fn a_chain_restores_all_files_or_reports_its_gap() {
-    let (first, count) = (first_seed(), by_tier(300, 10_000));
+    let (first, count) = (first_seed(), by_tier(100, 10_000));
     let played = (first..first + count).map(|seed| play(seed, true).unwrap_or_else(|violation| panic!("{violation}")));
     let deletions: usize = played.sum();
     assert!(deletions as u64 > 3 * count, "only {deletions} deletions in {count} histories");

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use support::by_tier;
-use veritar_backup::{IncrementalMode, LevelEvidence, Retention};
+use veritar_backup::{IncrementalMode, LevelEvidence, Retention, SourceTree};
 use veritar_history::document::{PathPresence, Scope};
 use veritar_history::{DatedSample, Facts, ItemChoices, PathSample};
 
@@ -78,6 +78,7 @@ impl Site {
             snapshot: None,
             period: None,
             cutoff: None,
+            source: &SourceTree::default(),
             facts: &Facts::default(),
             files: (self.spelling != Spelling::Hidden)
                 .then_some(DatedSample { sample: &sample, time: self.now as i64 }),
@@ -156,7 +157,7 @@ fn play(seed: u64, spelling: Spelling) -> Result<bool, String> {
 #[test]
 fn each_archive_keeps_its_chain_and_old_chains_go() {
     for spelling in [Spelling::OwnCommand, Spelling::OneBranch, Spelling::ScriptFile] {
-        let (first, count) = (first_seed(), by_tier(30, 10_000));
+        let (first, count) = (first_seed(), by_tier(12, 10_000));
         let is_tidy =
             |seed: &u64| play(*seed, spelling).unwrap_or_else(|error| panic!("seed {seed}, {spelling:?}: {error}"));
         // After many old files, or the oldest one, were deleted, only the user can confirm a full backup.
