@@ -4,6 +4,7 @@ use clap::{Parser, Subcommand};
 
 use super::args::Global;
 use super::args::audit::Audit;
+use super::args::deferred::Deferred;
 use super::args::inputs::Inputs;
 use super::commands::{
     backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair, restore,
@@ -37,7 +38,7 @@ pub(super) enum Command {
     /// it also checks that all the files needed for a restore are there.
     ///
     /// A pass does not prove that a restore succeeds on a given machine.
-    Verify(verify::Verify),
+    Verify(Deferred<verify::Verify>),
     /// Check that the newest backups can be restored, and show how
     ///
     /// veritar verifies the archives in the given directories, and groups them into series. A series is the archives
@@ -48,15 +49,15 @@ pub(super) enum Command {
     /// The backups of a Docker cluster are checked together. A cluster has up to four parts, each with its own backup:
     /// Swarm, UCP, DTR metadata and DTR images. The newest backups of these parts must fit together. For example, they
     /// must have been made at about the same time.
-    Audit(Box<Audit>),
+    Audit(Deferred<Audit>),
     /// Print a Swarm or Kubernetes job that runs an audit
     ///
     /// The job spreads the archives over several machines, and then merges their results.
-    Job(Box<job::Job>),
+    Job(Deferred<job::Job>),
     /// List the members of an archive, even a damaged one
-    List(list::List),
+    List(Deferred<list::List>),
     /// Write one member, or the decrypted tar, to standard output
-    Cat(cat::Cat),
+    Cat(Deferred<cat::Cat>),
     /// Extract files, but only if the archive is intact
     ///
     /// veritar writes the files into a hidden directory while it checks the archive. The target appears only after
@@ -65,7 +66,7 @@ pub(super) enum Command {
     ///
     /// Modes, times, links, holes, extended attributes and access control lists are restored. If you are root, owners
     /// are restored too, by their numbers. A dump that is only compressed or encrypted is extracted as one file.
-    Extract(Box<extract::ExtractArgs>),
+    Extract(Deferred<extract::ExtractArgs>),
     /// Repair a damaged archive, or salvage its readable files
     ///
     /// veritar writes a new file, and never changes the damaged archive. It first tries to reconstruct the original
@@ -76,7 +77,7 @@ pub(super) enum Command {
     /// including those after the damage. A second file, FILE.members.txt, says which members are known to be intact.
     ///
     /// Salvaging needs free space in TMPDIR, up to twice the size of the unpacked archive.
-    Repair(repair::RepairArgs),
+    Repair(Deferred<repair::RepairArgs>),
     /// Compare an archive with another one, or with a directory
     ///
     /// With two archives, veritar shows what changed between them. In place of either archive, you can give its receipt
@@ -86,34 +87,34 @@ pub(super) enum Command {
     /// With an archive and a directory, veritar checks that the backup contains everything that it should. It names the
     /// files that were in the directory before the backup, and that are missing from the archive or differ. Later
     /// changes are only counted.
-    Diff(diff::Diff),
+    Diff(Deferred<diff::Diff>),
     /// Find which archives contain a file, and when it changed
     ///
     /// veritar sorts the archives by the date in their file names. If a file name has no date, veritar uses the
     /// modification time of the newest member. In place of an archive, you can also search its listing, which is the
     /// saved output of `veritar list`.
-    Find(find::FindArgs),
+    Find(Deferred<find::FindArgs>),
     /// List, write and test rules that say what a backup must contain
-    Rules(rules::Rules),
+    Rules(Deferred<rules::Rules>),
     /// Make a backup, and publish it only if it passes verification
     ///
     /// veritar writes the archive under a temporary name, and verifies it at the same time. To publish the archive
     /// means to give it its final name. veritar also writes a receipt, which is a JSON file with the digests of the
     /// archive and its verdict.
-    Backup(Box<backup::args::Backup>),
+    Backup(Deferred<backup::args::Backup>),
     /// Show when each backup last succeeded
     ///
     /// This command reads only the receipts, which are the JSON files that `veritar backup` writes next to its
     /// archives. It does not read the archives.
-    Status(status::StatusArgs),
+    Status(Deferred<status::StatusArgs>),
     /// Show, join or end the series of backups in a directory
     ///
     /// Use this command after you have replaced or renamed a machine, or changed the passphrase of a backup.
-    Series(series::SeriesArgs),
+    Series(Deferred<series::SeriesArgs>),
     /// Delete old archives according to the --keep options
     ///
     /// Unlike `veritar backup`, which has the same --keep options, this command makes no new backup.
-    Prune(prune::PruneArgs),
+    Prune(Deferred<prune::PruneArgs>),
     /// Test a restore in temporary servers on this machine
     ///
     /// veritar restores the backups and compares the result with the archives. Afterwards, it removes the servers and
@@ -122,17 +123,17 @@ pub(super) enum Command {
     ///
     /// The servers have no network. By default, Docker engines cannot start containers, so the restored services do not
     /// run. With --with-ucp, veritar does start containers, because it runs UCP's own restore.
-    Rehearse(Box<rehearse::RehearseArgs>),
+    Rehearse(Deferred<rehearse::RehearseArgs>),
     /// Print the SQL that restores a dump into a new database
     ///
     /// veritar verifies the dump, and prints the script that `veritar rehearse` runs. The script creates the database
     /// and the missing roles, and stops if it would replace existing data. Pipe it into psql, mariadb or mysql.
-    RestoreScript(Box<restore_script::RestoreScriptArgs>),
+    RestoreScript(Deferred<restore_script::RestoreScriptArgs>),
     /// Say what an archive is, and what takes the space
     ///
     /// veritar verifies the archive, and shows its product, dates, largest directories, databases and private keys. It
     /// never shows the value of a secret. For a directory, it prints one line for each archive.
-    Show(Box<show::ShowArgs>),
+    Show(Deferred<show::ShowArgs>),
     /// Restore a cluster on this machine, step by step
     ///
     /// veritar runs the steps that `veritar audit` prints. It asks for confirmation before each step that changes
@@ -142,7 +143,7 @@ pub(super) enum Command {
     /// containers. With `--parts ucp`, it restores UCP on a manager and keeps the Swarm.
     ///
     /// For backups that are not of a Docker cluster, run `veritar audit` and follow the steps that it prints.
-    Restore(Box<restore::RestoreArgs>),
+    Restore(Deferred<restore::RestoreArgs>),
     /// Remove the autolock from a restored Swarm directory
     ///
     /// To restore a Swarm, you need `docker swarm init --force-new-cluster`, which does not accept an autolocked
@@ -150,21 +151,21 @@ pub(super) enum Command {
     /// the locked file as swarm-node.key.locked.
     ///
     /// Until you turn autolock on again, anyone who can read the directory can read all secrets of the Swarm.
-    UnlockSwarm(unlock_swarm::UnlockSwarm),
+    UnlockSwarm(Deferred<unlock_swarm::UnlockSwarm>),
     /// Explain a finding, and what to do about it
-    Explain(explain::Explain),
+    Explain(Deferred<explain::Explain>),
     /// Show the settings in effect and where they come from
-    Config(config::Config),
+    Config(Deferred<config::Config>),
     /// Print the JSON Schema of a report or of rule files
-    Schema(schema::Schema),
+    Schema(Deferred<schema::Schema>),
     /// Print a shell completion script
     ///
     /// The deb and rpm packages install these scripts for you.
-    Completions(completions::Completions),
+    Completions(Deferred<completions::Completions>),
     /// Show or install the manual pages
     ///
     /// If the output goes to a file or a pipe, veritar writes the page in the roff format that `man` reads.
-    Man(man::Man),
+    Man(Deferred<man::Man>),
 }
 
 impl Command {

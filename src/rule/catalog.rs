@@ -90,8 +90,13 @@ pub(crate) fn ids() -> impl Iterator<Item = &'static str> {
     BUILT_IN_FILES.iter().filter_map(|(name, _)| name.strip_suffix(".toml"))
 }
 
+/// Returns the name and the text of the built-in rule file `id`.
+pub(crate) fn file(id: &str) -> Option<(&'static str, &'static str)> {
+    BUILT_IN_FILES.iter().copied().find(|(name, _)| name.strip_suffix(".toml") == Some(id))
+}
+
 /// Parses the built-in rule file `id`. Its problems are discarded, because tests ensure that these files are valid.
 pub(crate) fn parse(id: &str, bases: RuleSetResolver<'_>) -> Option<Arc<RuleSetContent>> {
-    let (name, text) = BUILT_IN_FILES.iter().find(|(name, _)| name.strip_suffix(".toml") == Some(id))?;
+    let (name, text) = file(id)?;
     check::read(name, text, bases, &Problems::default()).map(Arc::new)
 }

@@ -56,6 +56,12 @@ pub struct BackupDirectory<'s>(Vec<(&'s RuleSet, &'s DirectoryRule)>);
 impl<'s> BackupDirectory<'s> {
     /// Examines a directory that contains `children`. Returns `None` if none of `sets` recognises it as a backup.
     pub fn find(sets: impl Iterator<Item = &'s Arc<RuleSet>>, children: &[Child]) -> Option<Self> {
+        // Parsing all built-in files would take longer than auditing a small directory.
+        let may_match = |patterns: &[Pattern]| {
+            let mut paths = patterns.iter().flat_map(|pattern| &pattern.alternatives);
+            paths.any(|path| contains(children, path.get(..1).unwrap_or_default()))
+        };
+        let sets = sets.filter(|set| set.outlined_folder_patterns().is_none_or(may_match));
         let rules = sets.flat_map(|set| set.directories.iter().map(|directory| (&**set, directory)));
         let found: Vec<_> = rules.filter(|(_, directory)| directory.recognises(children)).collect();
         (!found.is_empty()).then_some(Self(found))

@@ -17,11 +17,13 @@ const TEXT: &str = include_str!("outline.txt");
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Outline {
     pub(crate) id: &'static str,
+    /// The rule set that it extends.
+    pub(crate) base: Option<&'static str>,
     pub(crate) is_detectable: bool,
     pub(crate) compares_checksums: bool,
     /// Whether the rule set has a `[root]` table, which makes its patterns relative to the directory of a backup.
     has_root: bool,
-    /// The lines with the patterns, such as `rule 2 raft/*.wal`.
+    /// The lines with the patterns, such as `rule 2 raft/*.wal`. Those of the kind `folder` come first.
     lines: &'static str,
 }
 
@@ -56,8 +58,15 @@ impl Outline {
             let (id, properties) = first.split_once(' ').unwrap_or((first, ""));
             let has = |property: &str| properties.split(' ').any(|word| word == property);
             let [is_detectable, has_root, compares_checksums] = ["detect", "root", "checksums"].map(has);
-            Self { id, is_detectable, compares_checksums, has_root, lines }
+            let base = properties.split(' ').find_map(|word| word.strip_prefix("extends="));
+            Self { id, base, is_detectable, compares_checksums, has_root, lines }
         })
+    }
+
+    /// Parses the patterns of all `[[folder]]` tables.
+    pub(crate) fn folder_patterns(self) -> Vec<Pattern> {
+        let texts = self.lines.lines().map_while(|line| line.strip_prefix("folder 0 "));
+        texts.filter_map(|text| Pattern::parse_again(text.to_owned()).ok()).collect()
     }
 
     /// Parses the patterns of the outline. `parsed` caches them, because rule sets that extend the same file share
@@ -72,6 +81,7 @@ impl Outline {
                 "detect" => Target::Detect(index),
                 "root" => Target::Root,
                 "rule" => Target::Rule(index),
+                "folder" => continue,
                 // The only remaining kind is `expression`.
                 _ => {
                     rules.expressions.push((index, text.to_owned()));
@@ -80,7 +90,7 @@ impl Outline {
             };
 
             if !parsed.contains_key(text)
-                && let Ok(pattern) = Pattern::parse(text.to_owned())
+                && let Ok(pattern) = Pattern::parse_again(text.to_owned())
             {
                 parsed.insert(text, pattern);
             }
@@ -94,10 +104,12 @@ impl Outline {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     use super::*;
     use crate::catalog;
+    use crate::set::RuleSet;
 
     fn paragraph(set: &RuleSetContent) -> String {
         let PathRules { has_root, patterns, expressions } = PathRules::of(set);
@@ -113,8 +125,12 @@ mod tests {
             Target::Rule(index) => format!("rule {index} {text}"),
         });
         let expressions = expressions.into_iter().map(|(index, text)| format!("expression {index} {text}"));
-        let lines: Vec<String> = patterns.chain(expressions).collect();
-        format!("{}{}\n{}", set.id, properties.collect::<String>(), lines.join("\n"))
+        assert!(!set.directories.iter().any(|folder| folder.names.is_match(|_| false)), "a folder needs no pattern");
+        let folder_patterns = set.directories.iter().flat_map(|folder| &folder.names.patterns);
+        let folders: BTreeSet<String> = folder_patterns.map(|pattern| format!("folder 0 {}", pattern.text)).collect();
+        let lines: Vec<String> = folders.into_iter().chain(patterns).chain(expressions).collect();
+        let base = set.base.as_ref().map(|base| format!(" extends={}", base.id())).unwrap_or_default();
+        format!("{}{}{base}\n{}", set.id, properties.collect::<String>(), lines.join("\n"))
     }
 
     /// Reads a rule file without the outline, which may be outdated.
@@ -134,6 +150,8 @@ mod tests {
             "a rule file has changed: run `VERITAR_WRITE_DOCS=1 cargo test --lib outline`, and then the tests again";
         assert!(text == TEXT, "{help}");
         for (set, outline) in sets.iter().zip(Outline::all()) {
+            let parsed = RuleSet::from(RuleSetContent::clone(set));
+            assert!(RuleSet::built_in(outline).texts().eq(parsed.texts()), "{}", set.id);
             let patterns = outline.path_rules(&mut HashMap::new());
             assert_eq!(format!("{patterns:?}"), format!("{:?}", PathRules::of(set)), "{}", set.id);
         }

@@ -7,6 +7,7 @@ pub(crate) mod archive_path;
 pub(crate) mod audit;
 pub(crate) mod codes;
 pub(crate) mod config;
+pub(crate) mod deferred;
 pub(crate) mod files;
 pub(crate) mod given_records;
 pub(crate) mod help;
@@ -25,7 +26,6 @@ use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueEnum};
-use jiff::tz::TimeZone;
 use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices};
 
 use super::terminal::json_layout::JsonLayout;
@@ -156,7 +156,7 @@ pub(crate) struct GroupArgs {
 
 impl GroupArgs {
     pub(crate) fn grouping(&self) -> Grouping {
-        Grouping { rules: self.group.clone(), zone: TimeZone::system() }
+        Grouping { rules: self.group.clone(), zone: time_range::local_zone() }
     }
 }
 

@@ -5,6 +5,18 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use veritar_verify::TimeRange;
 
+/// Returns the time zone of this machine.
+pub(crate) fn local_zone() -> TimeZone {
+    // `TimeZone::system` lists all zones to learn the name of this one, which takes longer than verifying a small dump.
+    if std::env::var_os("TZ").is_none()
+        && let Ok(rules) = std::fs::read("/etc/localtime")
+        && let Ok(zone) = TimeZone::tzif("localtime", &rules)
+    {
+        return zone;
+    }
+    TimeZone::system()
+}
+
 /// Parses `now`, `@SECONDS`, a time, or a date, which stands for the whole day. Without a zone, `zone` is assumed.
 pub(crate) fn parse(typed: &str, zone: &TimeZone) -> Option<TimeRange> {
     let exactly = |time| TimeRange { earliest: time, latest: time };

@@ -26,6 +26,7 @@ impl<P: Parser> TypedArgs<P> {
     pub(crate) fn parse(arguments: Vec<OsString>) -> Result<Self, clap::Error> {
         let mut definition = with_command_groups(P::command());
         let matches = if has_empty_variables() {
+            definition.build();
             // `definition` must keep its variables, because they mark the options that configuration files can set.
             without_empty_variables(definition.clone()).try_get_matches_from(&arguments)?
         } else {

@@ -38,7 +38,7 @@ use veritar_rule::built_in_rules;
 use veritar_verify::Verdict;
 
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{ReportFormat, files, options};
+use crate::cli::args::{ReportFormat, files, options, time_range};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
@@ -192,7 +192,8 @@ impl PreparedBackup {
 
     fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupContext {
         let progress = progress_handler(Arc::clone(&self.progress), self.product.name(), notifiers.to_vec());
-        BackupContext::new(Arc::clone(&signals.stop), jiff::ZonedDateTime::now(), progress)
+        let now = jiff::Timestamp::now().to_zoned_datetime(time_range::local_zone());
+        BackupContext::new(Arc::clone(&signals.stop), now, progress)
     }
 
     /// Prints what the backup would do.

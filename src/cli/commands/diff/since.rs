@@ -1,6 +1,5 @@
 //! Parses the value of `--since`.
 
-use jiff::tz::TimeZone;
 use veritar_verify::TimeRange;
 
 use crate::cli::args::time_range;
@@ -14,7 +13,7 @@ pub(crate) struct Since {
 }
 
 pub(super) fn parse(typed: &str) -> Result<Since, &'static str> {
-    time_range::parse(typed, &TimeZone::system())
+    time_range::parse(typed, &time_range::local_zone())
         .map(|range| Since { range, is_now: typed == "now" })
         .ok_or("give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, @SECONDS, or `now`")
 }

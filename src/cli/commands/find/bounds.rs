@@ -2,7 +2,6 @@
 
 use clap::Args as ClapArgs;
 use jiff::SignedDuration;
-use jiff::tz::TimeZone;
 use veritar_core::{Timestamp, parse_duration};
 use veritar_verify::MemberBounds;
 
@@ -56,7 +55,7 @@ fn time(typed: &str) -> Result<Timestamp, &'static str> {
         let age = parse_duration(typed).filter(|_| typed.ends_with(char::is_alphabetic))?;
         jiff::Timestamp::now().checked_sub(SignedDuration::try_from(age).ok()?).ok()
     };
-    let time = time_range::parse(typed, &TimeZone::system()).map(|range| range.earliest).or_else(ago);
+    let time = time_range::parse(typed, &time_range::local_zone()).map(|range| range.earliest).or_else(ago);
     let time =
         time.ok_or("give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, or an age such as 7d")?;
     // Before 1970, jiff counts the fraction backwards, and an archive counts it forwards.

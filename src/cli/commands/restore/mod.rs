@@ -17,7 +17,6 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, ValueHint};
-use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{
     Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, ClusterRestore, PartKind, Readiness,
@@ -33,6 +32,7 @@ use veritar_verify::FoundArchives;
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::PartName;
 use crate::cli::args::secrets::{restore_options, typed_secret_options};
+use crate::cli::args::time_range;
 use crate::cli::args::{CheckArgs, ReadArgs, options};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
@@ -245,7 +245,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     let mut verifying = options::verify_options(&args.checks, &args.reading, None)?;
     verifying.read.blobs = true;
     let mut audit_options = AuditOptions::at(Timestamp::now());
-    audit_options.grouping.zone = TimeZone::system();
+    audit_options.grouping.zone = time_range::local_zone();
     // Backups stop when their cluster is lost, so their age is no reason to refuse a restore.
     audit_options.max_age = Some(SignedDuration::MAX);
     audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
