@@ -188,8 +188,10 @@ fn images_pushed_between_the_backups_are_a_warning() {
 
     // Another storage is not an older one.
     remove(&mut storage, &hello.layers[0]);
-    let found = compared(&dtr::full(), EARLIER_IMAGES, &storage);
-    assert!(found[0].starts_with("error audit/images-incomplete"), "{found:?}");
+    for metadata in [dtr::full(), with_times(60, false)] {
+        let found = compared(&metadata, EARLIER_IMAGES, &storage);
+        assert!(found.len() == 1 && found[0].starts_with("error audit/images-incomplete"), "{found:?}");
+    }
 }
 
 #[test]

@@ -26,9 +26,8 @@ fn following_the_manual_causes_no_warning() {
     let site = site();
     let audit = "veritar audit b --parts dtr,images";
     assert!(site.ok(audit).contains("warning[rule/not-encrypted]"));
-    site.ok(
-        "gpg --batch --pinentry-mode loopback --passphrase-file pw --symmetric b/dtr-metadata*; gpgconf --kill all",
-    );
+    site.ok("gpg --batch --pinentry-mode loopback --passphrase-file pw --s2k-count 1048576 -c b/dtr-metadata*
+         gpgconf --kill all");
     for secrets in ["", "--passphrase-file pw"] {
         let report = site.ok(&format!("{audit} {secrets}"));
         assert!(!report.contains("warning[") && report.contains("--max-age"), "{report}");

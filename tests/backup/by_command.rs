@@ -12,7 +12,7 @@ use support::{corpus, program, search_path_with};
 
 use super::fixture::FakeProgram;
 
-const PASSPHRASE: &str = "twelve or more, by all means";
+const PASSPHRASE: &str = "insecure-test-passphrase, by all means";
 const PASSWORD: &str = "an administrator's password";
 const RUN: [&str; 9] = [
     "container",
@@ -187,7 +187,7 @@ fn arguments_of_processes_have_no_secrets() {
     let product = "mirantis/ucp:3.4.5";
     let machine = Machine::ucp(
         &["--env", "UCP_PASSPHRASE", product, "backup"],
-        &format!("{WAITS}head -c 5000000 /dev/zero; echo \"bad: $UCP_PASSPHRASE\" >&2; exit 1"),
+        &format!("{WAITS}head -c 600000 /dev/zero; echo \"bad: $UCP_PASSPHRASE\" >&2; exit 1"),
     );
     let child = machine.command(&["ucp", "--encrypt-by-product", "--passphrase-file", "passphrase"]).spawn().unwrap();
     wait_for_file(&machine.docker.folder().join("begun"));

@@ -57,11 +57,20 @@ fn the_suggested_command_salvages_the_file_that_is_kept() {
     if !program("script") {
         return;
     }
-    let shell = Shell::new("mkdir b; seq 99 > first; seq 90000 > second; tar -czf data.tgz first second");
+    let shell = Shell::new("mkdir b; seq 99 > first; seq 9000 > second; tar -czf data.tgz first second");
     shell.ok(&format!(
-        "NO_COLOR=1 script -qc 'stty cols 80 rows 24; {BACKUP} -- head -c 50000 data.tgz' /dev/null > screen
+        "NO_COLOR=1 script -qc 'stty cols 80 rows 24; {BACKUP} -- head -c 5000 data.tgz' /dev/null > screen
         tr -s '\r\n ' ' ' < screen > shown
         $(grep -o 'veritar extract [^`]*' shown | head -1) || true
         cmp first restored/first"
     ));
+}
+
+#[test]
+fn a_backup_without_keep_options_does_not_warn_about_deletion() {
+    let shell = Shell::new("mkdir -m 777 b; mkdir site; seq 99 > site/numbers");
+    let warns =
+        |options: &str| shell.ok(&format!("{BACKUP} --path site {options} 2>&1")).contains("no archive was deleted");
+    assert!(!warns(""));
+    assert!(warns("--keep-last 1"));
 }

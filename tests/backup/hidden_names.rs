@@ -1,9 +1,9 @@
 //! A receipt is not encrypted, so it must not show the names that an encryption hides, whichever program applied it.
 
 use serde_json::{Value, json};
-use support::program;
 use support::samples::IDENTITY;
 use support::shell::Shell;
+use support::{program, sampled};
 use veritar_history::document::ArchiveRecord;
 
 use super::encrypt::new_certificate;
@@ -35,7 +35,7 @@ fn site() -> Option<Shell> {
            printf '%s\n' 'PRAGMA foreign_keys=OFF;' 'BEGIN TRANSACTION;' 'CREATE TABLE {TABLE}(id);' > shop.sql
            seq -f 'INSERT INTO {TABLE} VALUES(%g);' 3000 >> shop.sql
            echo 'COMMIT;' >> shop.sql
-           echo secret > passphrase; echo {IDENTITY} > identity"#
+           echo insecure-test-secret > passphrase; echo {IDENTITY} > identity"#
     ));
     let (certificate, key) = new_certificate(|builder| builder);
     shell.write("certificate", &certificate);
@@ -77,7 +77,7 @@ fn no_encryption_leaves_a_name_in_the_receipt() {
     for (source, file, name) in [("tar -c site", "site.tar", DIRECTORY), ("cat shop.sql", "dump.sql", TABLE)] {
         let filtered =
             |filter: &str, options| receipt(&shell, &format!("{source} | {}", filter.replace("NAME", file)), options);
-        for (encrypting, control) in filters {
+        for (encrypting, control) in sampled(7, filters) {
             assert!(filtered(control, "--unencrypted").contains(name), "{source} | {control}");
             let hidden = filtered(encrypting, "--unencrypted");
             assert!(!hidden.contains(name) && hidden.contains("\"salt\""), "{source} | {encrypting}\n{hidden}");

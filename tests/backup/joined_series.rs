@@ -35,7 +35,7 @@ fn two_machines() -> Option<Shell> {
 #[test]
 fn the_restore_steps_give_the_files_of_the_new_machine() {
     let forgotten_timer = ["back_up new; full old", "back_up old", "true"];
-    for seed in 0..by_tier(3, 15) {
+    for seed in 0..by_tier(2, 15) {
         let Some(shell) = two_machines() else { return };
         let mut random = Random::new(seed as u64);
         let mut script = String::from("full old");
@@ -89,7 +89,7 @@ fn no_order_of_upgrade_join_and_forgotten_timer_loses_the_uploads() {
             }
         }
     }
-    for history in histories.iter().step_by(by_tier(5, 1)) {
+    for history in histories.iter().step_by(by_tier(7, 1)) {
         let Some(shell) = two_machines() else { return };
         shell.ok(&format!(
             "{FUNCTIONS}{history}

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use support::launch::{tool, veritar};
-use support::{by_tier, program};
+use support::{by_tier, program, sampled};
 use veritar_archive::{DatabaseLimits, PackError, PackOptions, pack};
 
 /// Each transaction changes rows, their index entries and their sizes, and keeps the sum of `amount` at zero.
@@ -138,7 +138,7 @@ fn backups_have_the_committed_transactions_and_no_others() {
                           update t set amount = 5, body = body || body;";
         for statements in ["", unfinished] {
             writer.run(statements);
-            for path in ["site", "site/app.db"] {
+            for path in sampled(2, ["site", "site/app.db"]) {
                 let restored = back_up_and_restore(directory.path(), path).unwrap();
                 assert_eq!(check_restored(&restored), 3, "{journal_mode}, {path}, {statements}");
             }

@@ -1,7 +1,7 @@
 //! What the user names or excludes in `veritar backup files`. GNU tar says which files the archives have.
 
 use support::shell::Shell;
-use support::{Need, program, skip};
+use support::{Need, program, sampled, skip};
 
 /// `files DIRECTORY COUNT` writes files. `copies NAME` counts the archives in which that file has content.
 const FUNCTIONS: &str = r#"
@@ -38,7 +38,7 @@ fn a_named_path_keeps_its_last_copy_whatever_its_name_or_size() {
         ("files tmp/app/a 9; files tmp/app/b 4; mv tmp cache", "cache/app", "rm -r cache/app/b", "cache/app/b/b1"),
         ("files logs 3", "logs", "rm logs/*; touch logs/x", "logs/logs1"),
     ];
-    for (setup, path, mishap, file) in cases {
+    for (setup, path, mishap, file) in sampled(2, cases) {
         let site = Site::new(setup);
         let output = site.ok(&format!("back_up etc {path}; {mishap}; back_up etc {path}; back_up etc {path}"));
         assert_eq!(site.number(&format!("copies {file}")), 1, "{path}");
@@ -140,7 +140,7 @@ fn a_narrower_scope_keeps_the_last_wider_archive_until_it_is_accepted() {
     ];
     let tar_job = "tar_job() { veritar backup command --name site --to b --unencrypted --suffix tar --keep-last 2 -- \
         tar -c \"$@\" 2>&1; }";
-    for (wide, narrow) in jobs {
+    for (wide, narrow) in sampled(2, jobs) {
         let site = Site::new("files etc/media 60");
         let output = site.ok(&format!("{tar_job}; {wide}; {wide}; {narrow}; {narrow}; {narrow}"));
         assert_eq!(output.matches("\nwarning: this backup leaves out").count(), 1, "{output}");

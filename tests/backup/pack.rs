@@ -16,7 +16,7 @@ use rustix::fs::{
 use support::digest::sha256;
 use support::launch::tool;
 use support::rows::read;
-use support::{Need, as_nobody, has, has_root, is_root, program, programs, skip, whole};
+use support::{Need, as_nobody, by_tier, has, has_root, is_root, program, programs, skip, whole};
 use veritar_archive::tar::AnomalyKind;
 use veritar_archive::{FileChange, PackError, PackOptions, PackSummary, SkipReason, SkippedFile, pack};
 use veritar_core::code::Severity;
@@ -125,11 +125,11 @@ fn tree(root: &Path) {
     file.set_len(1 << 20).unwrap();
     // A preallocated log, as etcd has it, and one whose zeros are in the page cache, which Linux reports as data.
     let log = fs::File::create(path("0.wal")).unwrap();
-    fallocate(&log, FallocateFlags::empty(), 0, 64_000_000).unwrap();
+    fallocate(&log, FallocateFlags::empty(), 0, by_tier(4_000_000, 64_000_000)).unwrap();
     log.write_all_at(&[9; 3000], 0).unwrap();
     log.sync_all().unwrap();
     let zeros = fs::File::create(path("1.wal")).unwrap();
-    zeros.write_all_at(&vec![0; 10_000_000], 0).unwrap();
+    zeros.write_all_at(&vec![0; by_tier(5_000_000, 10_000_000)], 0).unwrap();
     zeros.write_all_at(&[9; 3000], 0).unwrap();
     for (name, seconds, nanoseconds) in [
         ("empty", 1_600_000_000, 123_456_789),
@@ -212,7 +212,7 @@ fn check_restored() {
     let (bytes, packed) = packed(&root, &PackOptions::default());
     assert_eq!((packed.skipped, packed.changed), (Vec::new(), Vec::new()));
     assert_eq!(packed.members, expected.len() as u64);
-    // 83 MB with the holes.
+    // At least 18 MB with the holes.
     assert!(bytes.len() < 1_000_000, "{} bytes: the holes are stored", bytes.len());
     let archive = folder.path().join("archive.tar");
     fs::write(&archive, &bytes).unwrap();

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use support::program;
 use support::shell::Shell;
+use support::{by_tier, program, sampled};
 use veritar_backup::{Expired, KeepReason, Pruner, Retention, TargetDirectory};
 
 use super::publish::{LOCK, manifest, names, prune, run, with_content};
@@ -308,17 +308,22 @@ fn the_last_archive_before_a_database_became_empty_is_kept() {
         "mkdir -m 700 b site; seq 30000 > site/data; sqlite3 full.db 'create table t(a); insert into t values(1)'";
 
     // The columns are the suffix of the file, and the commands that print it with and without data.
-    for (suffix, full, empty) in [
-        ("sql", "sqlite3 full.db .dump", "sqlite3 typo.db .dump"),
-        ("sql.gz", "sqlite3 full.db .dump | gzip", "sqlite3 typo.db .dump | gzip"),
-        ("db", "cat full.db", "sqlite3 typo.db vacuum; cat typo.db"),
-        ("sql", "sqlite3 full.db .dump", "sqlite3 :memory: 'create table t(a)' .dump"),
-        ("db", "cat full.db", ":"),
-        ("tar.gz", "tar -cz full.db", "tar -cz -T /dev/null"),
-        ("tar.gz", "tar -cz full.db", "mkdir -p unmounted; tar -cz unmounted"),
-        ("tar", "tar -c full.db", "tar -c -T /dev/null"),
-    ] {
-        for names in [["shop", "shop"], ["shop_2030-01-04_06h25m.Friday", "shop_2030-01-05_06h26m.Saturday"]] {
+    for (suffix, full, empty) in sampled(
+        3,
+        [
+            ("sql", "sqlite3 full.db .dump", "sqlite3 typo.db .dump"),
+            ("sql.gz", "sqlite3 full.db .dump | gzip", "sqlite3 typo.db .dump | gzip"),
+            ("db", "cat full.db", "sqlite3 typo.db vacuum; cat typo.db"),
+            ("sql", "sqlite3 full.db .dump", "sqlite3 :memory: 'create table t(a)' .dump"),
+            ("db", "cat full.db", ":"),
+            ("tar.gz", "tar -cz full.db", "tar -cz -T /dev/null"),
+            ("tar.gz", "tar -cz full.db", "mkdir -p unmounted; tar -cz unmounted"),
+            ("tar", "tar -c full.db", "tar -c -T /dev/null"),
+        ],
+    ) {
+        for names in
+            sampled(2, [["shop_2030-01-04_06h25m.Friday", "shop_2030-01-05_06h26m.Saturday"], ["shop", "shop"]])
+        {
             let [before, after] = names.map(|name| format!("site/{name}.{suffix}"));
             let shell = Shell::new(&format!("{setup}; ({full}) > {before}; ({empty}) > site/unused.{suffix}"));
             shell.ok(&format!("{back_up}; cp -a site good; rm {before}; ({empty}) > {after}"));
@@ -395,7 +400,9 @@ fn dated_names_do_not_stop_deletion() {
     }
     let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1 --quiet";
     let setup = "mkdir -m 700 b site; sqlite3 :memory: 'create table t(a); insert into t values(1)' .dump > full.sql";
-    for format in ["-%F", "%Y%m%d", "-%y%m%d", "_%F_%Hh%Mm.%A", "-%a", "-%d%b%Y", "-%b-%d-%Y", "-%s", "-%FT%H%M%S"] {
+    for format in
+        sampled(3, ["-%F", "%Y%m%d", "-%y%m%d", "_%F_%Hh%Mm.%A", "-%a", "-%d%b%Y", "-%b-%d-%Y", "-%s", "-%FT%H%M%S"])
+    {
         for clean_up in ["rm -f site/*", ":"] {
             let shell = Shell::new(setup);
             for day in ["2030-12-30 23:59", "2030-12-31 00:01", "2031-01-01 12:00"] {
@@ -424,7 +431,7 @@ fn every_kept_incremental_backup_can_be_restored() {
             tar -x --incremental -C restored -f $archive; diff -r restored/site copy$(cat restored/site/night)
         done";
 
-    for (keep_last, options) in [(1, ""), (2, ""), (3, "--severity tar/incremental=info")] {
+    for (keep_last, options) in sampled(3, [(2, ""), (1, ""), (3, "--severity tar/incremental=info")]) {
         let shell = Shell::new(
             "mkdir -m 700 b site site/z; : > site/z/unused.sql
              sqlite3 :memory: 'create table t(a); insert into t values(1)' .dump > site/z/shop.sql",
@@ -433,7 +440,7 @@ fn every_kept_incremental_backup_can_be_restored() {
             "veritar backup command --name site --to b --unencrypted --keep-last {keep_last} {options} -- \
              tar --listed-incremental snapshot -c site 2>&1"
         );
-        for night in 0..2 * CHAIN_LENGTH + 1 {
+        for night in 0..by_tier(CHAIN_LENGTH + 2, 2 * CHAIN_LENGTH + 1) {
             let start_chain = if night % CHAIN_LENGTH == 0 { "rm -f snapshot" } else { ":" };
             let output = shell.ok(&format!(
                 "night={night}; {change}; echo $night > site/night; cp -a site copy$night; sleep 0.05
@@ -472,7 +479,7 @@ fn the_last_archive_before_an_unlisted_database_became_empty_is_kept() {
 fn an_archive_with_unlisted_loss_warnings_replaces_none() {
     let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1";
     let pack = "mv site inner; mkdir site; tar -C inner -cf site/inner.tar .";
-    for (empty_dumps, arrange) in [(9, pack), (101, ":"), (1010, ":")] {
+    for (empty_dumps, arrange) in [(9, pack), (101, ":"), (1010, ":")].into_iter().take(by_tier(2, 3)) {
         let setup = format!("for n in $(seq {empty_dumps}); do : > site/db$n.sql; done; seq 9 > site/data; {arrange}");
         let shell = Shell::new(&format!("mkdir -m 700 b site; {setup}"));
         shell.ok(&format!("{back_up}; {back_up}"));

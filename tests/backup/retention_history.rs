@@ -3,6 +3,8 @@
 //!
 //! The rules are stated here a second time, each for one archive and without the code under test.
 
+use support::by_tier;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -178,7 +180,7 @@ fn damage(folder: &Path, archive: &Archive, accident: Accident) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: by_tier(12, 48), ..ProptestConfig::default() })]
 
     #[test]
     fn no_archive_goes_that_a_rule_names(

@@ -17,8 +17,9 @@ struct Site(Shell);
 
 impl Site {
     fn new() -> Self {
-        let site =
-            Self(Shell::new("umask 077; mkdir to; echo first > first; echo second > second; echo third > third"));
+        let site = Self(Shell::new(
+            "umask 077; mkdir to; for name in first second third; do echo insecure-test-$name > $name; done",
+        ));
         site.ok("data d 20k");
         site
     }
@@ -261,7 +262,7 @@ fn room_is_made_for_a_command_of_unknown_size() {
     // fits, so that one run fails, and makes room for the next.
     let cases =
         [("plain", "12 12 12 12", "0 0 0 0 "), ("plain", "7 7 22 22", "0 0 4 0 "), ("backup", "7 7 22 22", "0 0 4 0 ")];
-    for (backup, sizes, codes) in cases.into_iter().take(by_tier(2, 3)) {
+    for (backup, sizes, codes) in cases.into_iter().take(by_tier(1, 3)) {
         let out = site.ok(&format!(
             "unshare -rm bash -c '
              mount -t tmpfs -o size=34m,mode=700 tmpfs to

@@ -222,9 +222,9 @@ fn an_archive_that_ucp_does_not_encrypt_is_encrypted_here() {
 fn secrets_in_output_are_redacted() {
     let (mut docker, fixture) = (mke_node(), Fixture::new());
     let script =
-        "head -c 5000000 /dev/zero; echo \"level=fatal msg=\\\"bad passphrase $UCP_PASSPHRASE\\\"\" >&2; exit 1";
+        "head -c 600000 /dev/zero; echo \"level=fatal msg=\\\"bad passphrase $UCP_PASSPHRASE\\\"\" >&2; exit 1";
     docker.on(&run(&["--env", "UCP_PASSPHRASE", "mirantis/ucp:3.4.5", "backup"]), script);
-    let passphrase = b"twelve or more, by all means";
+    let passphrase = b"insecure-test-passphrase, by all means";
     let given = UcpOptions { passphrase: Some(Secret::new(passphrase.to_vec())), ..options(&docker) };
     let backup = fixture.back_up(&mut Ucp::new(given));
     assert!(error_text(&backup).contains("[secret]"), "{}", error_text(&backup));

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use support::launch::{exit_and_output, run, tool, veritar};
-use support::{at, passphrase, program, scratch};
+use support::{ENCRYPTED_UCP, at, passphrase, program, sampled, scratch};
 use veritar_core::code::ALL;
 use veritar_core::hex;
 
@@ -34,24 +34,27 @@ fn archive_hash_is_independent_of_member_hashes() {
 
 #[test]
 fn exit_codes_for_verdicts() {
-    for (archive, expected) in [
-        ("good/ucp-mke-3.4.5.tar", 0),
-        ("kept/ucp-mke-3.4.5.tar.gpg", 0),
-        ("good/ucp-mke-3.4.5.tar.pgp", 0),
-        ("kept/swarm-20.10.24.tgz", 0),
-        ("kept/registry-2.8.2.tar", 0),
-        ("bad/gpg-flipped-middle.tar.gpg", 1),
-        ("bad/gpg-truncated.tar.gpg", 1),
-        ("bad/ucp-cut-between-members.tar.gz", 1),
-        ("bad/ucp-26-entries.tar.gz", 1),
-        ("bad/ucp-without-key.tar.gz", 1),
-        ("bad/ucp-empty-key.tar.gz", 1),
-        ("bad/ucp-twice.tar.gz", 1),
-        ("bad/empty.tar", 1),
-        ("bad/unknown-layout.tar", 3),
-        ("bad/pgp-other-passphrase.tar.pgp", 3),
-        ("bad/openssl-enc.tar.enc", 3),
-    ] {
+    for (archive, expected) in sampled(
+        3,
+        [
+            ("good/ucp-mke-3.4.5.tar", 0),
+            (ENCRYPTED_UCP, 0),
+            ("good/ucp-mke-3.4.5.tar.pgp", 0),
+            ("kept/swarm-20.10.24.tgz", 0),
+            ("kept/registry-2.8.2.tar", 0),
+            ("bad/gpg-flipped-middle.tar.gpg", 1),
+            ("bad/gpg-truncated.tar.gpg", 1),
+            ("bad/ucp-cut-between-members.tar.gz", 1),
+            ("bad/ucp-26-entries.tar.gz", 1),
+            ("bad/ucp-without-key.tar.gz", 1),
+            ("bad/ucp-empty-key.tar.gz", 1),
+            ("bad/ucp-twice.tar.gz", 1),
+            ("bad/empty.tar", 1),
+            ("bad/unknown-layout.tar", 3),
+            ("bad/pgp-other-passphrase.tar.pgp", 3),
+            ("bad/openssl-enc.tar.enc", 3),
+        ],
+    ) {
         let (code, out, error) = run(&["verify", &at(archive), "--passphrase-file", &passphrase()]);
         assert_eq!(code, expected, "{archive}\n{out}{error}");
         let word = ["PASS", "FAIL", "", "INCONCLUSIVE"][usize::try_from(expected).unwrap()];
@@ -102,7 +105,7 @@ fn the_container_alone_is_judged_on_request() {
 
 #[test]
 fn exit_codes_for_secrets() {
-    let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let archive = at(ENCRYPTED_UCP);
     let (code, out, _) = run(&["verify", &archive]);
     assert_eq!(code, 3);
     assert!(out.contains("openpgp/passphrase-missing") && out.contains("--passphrase-file"), "{out}");
@@ -273,7 +276,7 @@ fn rule_files_extend_others_in_the_same_folder() {
 fn fail_on_warning_fails_unencrypted_backups() {
     let good = at("good/ucp-mke-3.4.5.tar");
     assert_eq!(run(&["verify", &good, "--fail-on", "warning"]).0, 1);
-    let encrypted = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let encrypted = at(ENCRYPTED_UCP);
     assert_eq!(run(&["verify", &encrypted, "--passphrase-file", &passphrase(), "--fail-on", "warning"]).0, 0);
 }
 
@@ -426,7 +429,7 @@ fn damaged_archives_are_listed_up_to_the_damage() {
 
 #[test]
 fn cat_writes_one_member() {
-    let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let archive = at(ENCRYPTED_UCP);
     for member in ["ucp-client-root-ca/cert.pem", "./ucp-client-root-ca/cert.pem", "/ucp-client-root-ca/cert.pem"] {
         let (code, out, error) = run(&["cat", &archive, member, "--passphrase-file", &passphrase()]);
         assert_eq!(code, 0, "{error}");
@@ -527,7 +530,7 @@ fn rules_and_finding_codes_are_printed() {
 
 #[test]
 fn failures_take_precedence_over_secret_and_report_errors() {
-    let (bad, encrypted) = (at("bad/ucp-without-key.tar.gz"), at("kept/ucp-mke-3.4.5.tar.gpg"));
+    let (bad, encrypted) = (at("bad/ucp-without-key.tar.gz"), at(ENCRYPTED_UCP));
     let (code, out, error) = run(&["verify", &bad, &encrypted, "--passphrase-command", "exit 9"]);
     assert_eq!(code, 1);
     assert!(out.contains("rule/missing") && out.contains("ERROR"), "{out}");

@@ -10,7 +10,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use support::launch::{run, tool, veritar};
 use support::machine::Machine;
-use support::{at, by_tier, program, scratch};
+use support::{ENCRYPTED_UCP, at, by_tier, program, scratch};
 use veritar_core::hex;
 
 /// A folder with a good archive.
@@ -396,7 +396,7 @@ fn checksum_files_by_other_programs_are_read() {
 fn damaged_and_locked_archives_are_compared_too() {
     let folder = scratch();
     let archive = folder.path().join("backup.tar.gpg");
-    let bytes = fs::read(at("kept/ucp-mke-3.4.5.tar.gpg")).unwrap();
+    let bytes = fs::read(at(ENCRYPTED_UCP)).unwrap();
     fs::write(&archive, &bytes).unwrap();
     fs::write(folder.path().join("SHA256SUMS"), format!("{}  backup.tar.gpg\n", digest(&bytes))).unwrap();
     let (code, report) = verify(&archive, &[]);

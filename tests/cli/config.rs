@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 use support::launch::{run, veritar};
-use support::{at, by_tier, scratch};
+use support::{ENCRYPTED_UCP, at, by_tier, scratch};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Limits};
 use veritar_rule::find_built_in;
@@ -161,7 +161,7 @@ fn lowered_severities_do_not_pass_damaged_archives() {
     let mut paths: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     // Most archives have a file with the expectation after them.
-    for path in paths.into_iter().step_by(by_tier(7, 1)) {
+    for path in paths.into_iter().step_by(by_tier(17, 1)) {
         if path.extension().is_some_and(|extension| extension == "expect") {
             continue;
         }
@@ -230,7 +230,7 @@ fn all_errors_of_a_file_are_reported_with_their_lines() {
 
 #[test]
 fn files_set_limits_threads_hashes_rules_and_secrets() {
-    let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let archive = at(ENCRYPTED_UCP);
     let dirs = ConfigDirs::new();
     std::fs::copy(at("passphrase"), dirs.current.path().join("phrase")).unwrap();
     // Paths are relative to the file that contains them.

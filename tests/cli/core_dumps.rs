@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use support::launch::{send_signal, veritar_path, wrapper};
 use support::machine::Machine;
 use support::wait::wait_for_file;
-use support::{Need, corpus, program, scratch, skip};
+use support::{ENCRYPTED_UCP, Need, corpus, program, scratch, skip};
 
 /// Runs the command given as further arguments in `folder`, with core dumps of any size allowed.
 fn with_core_dumps(folder: &Path) -> Command {
@@ -76,7 +76,7 @@ fn descriptors_are_read_by_path_without_root() {
         std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
     };
     copy("good/ucp-mke-3.4.5.tar", 0o644);
-    copy("kept/ucp-mke-3.4.5.tar.gpg", 0o644);
+    copy(ENCRYPTED_UCP, 0o644);
     copy("passphrase", 0o644);
     std::fs::set_permissions(folder.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
     // Other users may have no access to the build directory.

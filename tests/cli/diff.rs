@@ -11,7 +11,7 @@ use std::process::Stdio;
 use serde_json::Value;
 use support::launch::{run, tool, veritar, veritar_path, wrapper};
 use support::machine::Machine;
-use support::{at, passphrase, program, scratch};
+use support::{ENCRYPTED_UCP, at, passphrase, program, scratch};
 use veritar_testkit::tarball::{Header, Tarball, octal};
 
 /// Runs a shell command in `folder`, and returns its output. `diff` ends with 1 where files differ.
@@ -305,7 +305,7 @@ fn archives_with_different_passphrases_are_compared() {
     for (name, archive) in [("one", "old.tar"), ("two", "new.tar.gz")] {
         fs::write(folder.path().join(name), format!("passphrase {name}\n")).unwrap();
         fs::set_permissions(folder.path().join(name), fs::Permissions::from_mode(0o600)).unwrap();
-        let options = "--batch --pinentry-mode loopback --s2k-count 1024";
+        let options = "--batch --pinentry-mode loopback --s2k-count 1048576";
         shell(
             folder.path(),
             &format!(
@@ -380,7 +380,7 @@ fn archives_that_cannot_be_trusted_are_never_the_same() {
     let (code, out, error) = run(&["diff", &cut, &cut]);
     assert!(code == 1 && error.contains("cut.tar: tar/truncated"), "{out}{error}");
     assert!(out.starts_with("undecided: ") && out.contains("an archive is damaged"), "{out}");
-    let locked = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let locked = at(ENCRYPTED_UCP);
     assert_eq!(run(&["diff", &locked, &good]).0, 3);
     assert_eq!(run(&["diff", "--passphrase-file", &passphrase(), &locked, &locked]).0, 0);
     assert_eq!(run(&["diff", &good, "/nonexistent"]).0, 4);

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 use support::launch::{run, tool, veritar};
 use support::shell::Shell;
-use support::{at, passphrase, scratch};
+use support::{ENCRYPTED_UCP, at, passphrase, scratch};
 use veritar_core::hex;
 use veritar_testkit::tarball::Tarball;
 
@@ -91,7 +91,7 @@ fn exit_codes_tell_whether_a_member_was_found() {
     assert_eq!(run(&["find", "x", empty.path().to_str().unwrap()]).0, 3);
 
     // An archive that cannot be read may have it, too.
-    let locked = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let locked = at(ENCRYPTED_UCP);
     let (code, out, _) = run(&["find", "nothing", path, &locked]);
     assert_eq!((code, &*out), (3, "found in none of 6 archives\ncould not be read: 1\n"));
     let (code, out, _) = run(&["find", "--passphrase-file", &passphrase(), "ucp-kv.json", &locked, path]);
@@ -110,7 +110,7 @@ fn exit_codes_tell_whether_a_member_was_found() {
 #[test]
 fn forged_archives_are_not_searched() {
     let folder = scratch();
-    let mut forged = fs::read(at("kept/ucp-mke-3.4.5.tar.gpg")).unwrap();
+    let mut forged = fs::read(at(ENCRYPTED_UCP)).unwrap();
     let middle = forged.len() / 2;
     forged[middle] ^= 1;
     let path = folder.path().join("forged.tar.gpg");

@@ -10,7 +10,8 @@ fn every_report_of_the_corpus_equals_that_of_a_run_with_all_digests() {
     let times = Regex::new(r#"\d{4}-\d\d-\d\d[T ][\d:.]+|time="[\d.]+"|seconds\S* ?[\d.e-]+|_seconds\{.*"#).unwrap();
     let formats = by_tier("junit", "text json jsonl junit sarif github prometheus html").split(' ');
     let options = formats.map(|format| format!("--format {format}")).chain(["-q", "-v"].map(str::to_owned));
-    let piped = options.map(|option| format!("veritar verify corpus/ --at 2026-01-01 {option}"));
+    let archives = by_tier("corpus/good/swarm*.tgz corpus/bad/[di]*.tar", "corpus/");
+    let piped = options.map(|option| format!("veritar verify {archives} --at 2026-01-01 {option}"));
     let single = "veritar verify corpus/good/ucp-mke-3.4.5.tar";
     let others = [single.to_owned(), format!("script -qec 'stty cols 80 rows 24; {single}' /dev/null")];
 

@@ -6,11 +6,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use support::launch::{run, tool, veritar};
-use support::{at, program, scratch};
+use support::{ENCRYPTED_UCP, at, program, scratch};
 use veritar_core::{Secret, SecretProvider};
 use veritar_verify::{Archive, VerifyOptions, verify};
 
-const PASSPHRASE: &str = "seven brave otters";
+const PASSPHRASE: &str = "insecure-test-brave otters";
 
 /// Runs gpg with the passphrase in the first line of `file`.
 fn gpg(home: &Path, file: &Path, arguments: &[&str]) -> bool {
@@ -20,6 +20,7 @@ fn gpg(home: &Path, file: &Path, arguments: &[&str]) -> bool {
         "--batch",
         "--quiet",
         "--yes",
+        "--s2k-count=1048576",
         "--pinentry-mode",
         "loopback",
         "--passphrase-file",
@@ -158,7 +159,7 @@ impl SecretProvider for Person {
 
 #[test]
 fn a_person_can_try_again() {
-    let path = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let path = at(ENCRYPTED_UCP);
     for (passphrases, asked, is_open) in [
         (vec!["corpus passphrase, thrown away", "no"], 2, true),
         (vec!["corpus passphrase, thrown away"], 1, true),

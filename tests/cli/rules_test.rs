@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use support::launch::{run, veritar};
-use support::{at, scratch};
+use support::{ENCRYPTED_UCP, at, scratch};
 use veritar_rule::find_built_in;
 
 fn write(folder: &Path, name: &str, text: &str) -> String {
@@ -14,8 +14,7 @@ fn write(folder: &Path, name: &str, text: &str) -> String {
 
 /// A file with cases, and copies of the archives that it names.
 fn cases(folder: &Path, text: &str) -> String {
-    for archive in ["good/ucp-mke-3.4.5.tar", "kept/ucp-mke-3.4.5.tar.gpg", "bad/ucp-without-key.tar.gz", "passphrase"]
-    {
+    for archive in ["good/ucp-mke-3.4.5.tar", ENCRYPTED_UCP, "bad/ucp-without-key.tar.gz", "passphrase"] {
         let name = archive.rsplit('/').next().unwrap();
         let _ = std::fs::copy(at(archive), folder.join(name));
     }

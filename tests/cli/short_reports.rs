@@ -30,7 +30,7 @@ fn short_reports_agree_with_the_json_report() {
     archives.retain(|path| path.extension().is_none_or(|extension| extension != "expect"));
     archives.sort();
 
-    for archive in archives.iter().step_by(by_tier(11, 1)) {
+    for archive in archives.iter().step_by(by_tier(29, 1)) {
         let secrets = "--passphrase-file passphrase --unlock-key-file unlock-key";
         let command = format!("veritar verify '{}' {secrets} --report json=report.json", archive.display());
         let lines = screen(&shell, &command);

@@ -16,10 +16,12 @@ pub const POSTGRES: &str = r#"
     as_owner() { if test "$(id -u)" = 0; then setpriv --reuid nobody --regid nogroup --clear-groups "$@"; else "$@"; fi; }
     chmod 755 .; mkdir -m 777 pg
     trap 'for data in "$PWD"/pg/*/; do as_owner pg_ctl stop -s -m immediate -D "$data"; done' EXIT
-    as_owner initdb -N -A trust -U postgres -E UTF8 --locale C.UTF-8 -D pg/.empty > log
+    empty_cluster=$TEST_FIXTURES/postgres-$(id -u)-$(command -v initdb | md5sum | cut -c-8)
+    as_owner flock "$empty_cluster.lock" sh -c \
+        'test -d "$0" || initdb -N -A trust -U postgres -E UTF8 --locale C.UTF-8 -D "$0"' "$empty_cluster" > log
     server() {
         export PGHOST=$PWD/pg/$1 PGUSER=postgres
-        as_owner cp -a pg/.empty "$PGHOST"
+        as_owner cp -a "$empty_cluster" "$PGHOST"
         as_owner pg_ctl start -s -D "$PGHOST" -l "$PGHOST/log" -o "-F -h '' -k $PGHOST"
     }
     server old
@@ -55,9 +57,15 @@ pub fn postgres_versions(directory: &str) -> Vec<PathBuf> {
 /// another server is using.
 pub const MARIADB: &str = r#"
     mkdir server-tmp
-    server_options=(--no-defaults --user=root --datadir=$PWD/data --tmpdir=$PWD/server-tmp)
+    server_options=(--no-defaults --user=root --tmpdir=$PWD/server-tmp --innodb-log-file-size=8M)
     server_failed() { cat server-log >&2; exit 1; }
-    mariadb-install-db "${server_options[@]}" --auth-root-authentication-method=normal --skip-test-db > server-log 2>&1 || server_failed
+    (
+        flock 9; empty=$TEST_FIXTURES/mariadb-$(id -u)
+        test -d "$empty" || mariadb-install-db "${server_options[@]}" --datadir="$empty" \
+            --auth-root-authentication-method=normal --skip-test-db > server-log 2>&1 || server_failed
+        cp -aT "$empty" data
+    ) 9< "$TEST_FIXTURES"
+    server_options+=(--datadir=$PWD/data)
     mariadbd "${server_options[@]}" --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > server-log 2>&1 &
     trap "kill $!; wait" EXIT
     printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf

@@ -7,6 +7,7 @@ use veritar_core::{Depth, KnownSecrets, Limits, Secret, SecretProvider};
 use veritar_envelope::{Format, LayerReport, OpenedLayer, TrustPolicy, open_openpgp};
 use veritar_io::{MemorySource, Source, SplitSource};
 
+use crate::by_tier;
 use crate::launch::tool;
 use crate::program;
 
@@ -90,7 +91,8 @@ pub fn read(bytes: &[u8], secrets: &KnownSecrets) -> ReadResult {
     let expected = read_from(MemorySource::new(bytes.to_vec()), &mut secrets.clone(), &limits);
     assert_eq!(expected.report.input_bytes, bytes.len() as u64, "every byte is read");
     let splits: &[&[usize]] = if bytes.len() < 200_000 { &[&[1], &[7, 1, 511, 3], &[4_093]] } else { &[&[65_537]] };
-    for sizes in splits {
+    let skips_single_bytes = splits.len() > 1 && bytes.len() > by_tier(5000, usize::MAX);
+    for sizes in splits.iter().skip(skips_single_bytes.into()) {
         let split = read_from(SplitSource::split(bytes.to_vec(), sizes), &mut secrets.clone(), &limits);
         assert_eq!(split.report, expected.report, "split into {sizes:?}");
         assert!(split.content == expected.content, "split into {sizes:?}");

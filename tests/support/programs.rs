@@ -125,8 +125,9 @@ pub fn python_modules(modules: &[&str]) -> bool {
     DECLARED.with_borrow_mut(|declared| declared.directories.insert(0, directory));
 
     let can_import = |module: &str| {
-        let import = wrapper("python3").args(["-c", &format!("import {module}")]).output().unwrap();
-        import.status.success()
+        // Importing the module would take up to half a second.
+        let script = format!("from importlib.util import find_spec; assert find_spec('{module}')");
+        wrapper("python3").args(["-c", &script]).output().unwrap().status.success()
     };
     let Some(missing) = modules.iter().find(|module| !can_import(module)) else { return true };
     DECLARED.set(earlier);
@@ -142,8 +143,9 @@ pub fn declare_installation(directory: &Path) {
 
 /// Wraps the work of a new thread, so that it may start the programs that the test has declared so far.
 pub fn with_programs<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
-    // The thread may switch to a user who cannot create this directory.
+    // The thread may switch to a user who cannot create these directories.
     essential_directory();
+    fixtures();
     let declared = DECLARED.with_borrow(Declarations::clone);
     move || {
         DECLARED.set(declared);
@@ -229,6 +231,13 @@ fn essential_directory() -> &'static Path {
         directory
     });
     &DIRECTORY
+}
+
+/// A directory for files that the first test builds and later ones copy. It is removed when the tests end.
+pub(super) fn fixtures() -> PathBuf {
+    // Database servers run as another user.
+    let allow_all = |path: &Path| std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o1777)).unwrap();
+    cached_directory("fixtures", allow_all)
 }
 
 fn directory_of_links(name: &str, programs: &[&str]) -> PathBuf {

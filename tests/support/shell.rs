@@ -4,6 +4,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::launch::{path_with_veritar, wrapper};
+use crate::programs::fixtures;
 use crate::scratch;
 
 pub struct Shell(TempDir);
@@ -21,6 +22,7 @@ impl Shell {
         let mut command = wrapper("bash");
         command.args(["-e", "-o", "pipefail", "-c", script]).current_dir(self.0.path());
         command.env("PATH", path_with_veritar()).env("HOME", self.0.path()).env_remove("XDG_CONFIG_HOME");
+        command.env("TEST_FIXTURES", fixtures());
         let output = command.output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (output.status.code().unwrap(), text(&output.stdout), text(&output.stderr))

@@ -112,7 +112,7 @@ impl<'a> MessageKeys<'a> {
         }
         for passphrase in self.passphrases {
             let password = Password::from(passphrase.reveal());
-            let s2k = S2K::new_iterated(HASH, S2K_BYTES)?;
+            let s2k = S2K::new_iterated(HASH, s2k_bytes(passphrase))?;
             let packet: SKESK = match self.seipd {
                 SeipdVersion::V1 => SKESK4::with_password(CIPHER, CIPHER, s2k, session_key, &password)?.into(),
                 SeipdVersion::V2 => SKESK6::with_password(CIPHER, CIPHER, AEAD, s2k, session_key, &password)?.into(),
@@ -121,6 +121,14 @@ impl<'a> MessageKeys<'a> {
         }
         Ok(packets)
     }
+}
+
+/// Returns [`S2K_BYTES`], except for the passphrases of tests in a debug build. Those tests derive thousands of keys.
+fn s2k_bytes(passphrase: &Secret) -> u32 {
+    const TEST_PREFIX: &[u8] = b"insecure-test-";
+    const TEST_BYTES: u32 = 1 << 20;
+    let is_test = cfg!(debug_assertions) && passphrase.reveal().starts_with(TEST_PREFIX);
+    if is_test { TEST_BYTES } else { S2K_BYTES }
 }
 
 /// Encrypts the content of a message.

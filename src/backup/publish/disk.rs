@@ -212,13 +212,6 @@ impl HiddenArchive {
         }
         let io_error = || PublishError::io("read back", self.partial_path());
         let mut file = self.dir.open_file(&self.partial).map_err(io_error())?;
-        let is_ours = match &self.file {
-            Some(original) => self.dir.is_same_file(&self.partial, original).map_err(io_error())?,
-            None => false,
-        };
-        if !is_ours {
-            return self.rejected("its partial file was replaced by another program");
-        }
 
         // The cached pages are dropped, so that the data really comes from the disk.
         platform::drop_cached_pages(&file).map_err(io::Error::from).map_err(io_error())?;

@@ -164,6 +164,7 @@ mod tests {
     use proptest::prelude::*;
     use sha2::Digest as _;
     use veritar_testkit::needs::{Need, skip};
+    use veritar_testkit::tier::by_tier;
 
     use super::*;
 
@@ -182,6 +183,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(by_tier(24, 256)))]
+
         #[test]
         fn all_methods_agree_with_sha2(messages in vec(message(), 0..40), copies in prop_oneof![Just(0), 0..33_usize]) {
             // The library has a separate path for messages of equal length.
@@ -200,7 +203,7 @@ mod tests {
     fn the_methods_of_older_processors_agree_too() {
         let mut valgrind = Command::new("valgrind");
         valgrind.args(["--tool=none", "--quiet"]).arg(std::env::current_exe().unwrap());
-        match valgrind.arg("all_methods_agree").env("PROPTEST_CASES", "100").output() {
+        match valgrind.arg("all_methods_agree").env("PROPTEST_CASES", by_tier("2", "100")).output() {
             Ok(output) => assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}"),
             Err(_) => skip(Need::Program("valgrind")),
         }

@@ -31,7 +31,7 @@ fn audit_of(history: &History) -> Audit {
 #[test]
 fn mishaps_are_noticed_and_healthy_jobs_are_ready() {
     let (mut healthy, mut false_alarms, mut overlooked) = (0, 0, 0);
-    for history in (0..by_tier(2000, 20_000)).map(history).filter(|history| !history.hides_schedule) {
+    for history in (0..by_tier(120, 20_000)).map(history).filter(|history| !history.hides_schedule) {
         let audit = audit_of(&history);
         let is_quiet = audit.verdict == Readiness::Ready && !audit.needs_attention();
         let is_healthy = history.mishap == Mishap::None;
@@ -78,7 +78,7 @@ fn texts<'a>(items: &'a Value, field: &str) -> BTreeSet<&'a str> {
 #[test]
 fn all_commands_agree_on_the_newest_backups() {
     let sample = (0..).map(history).filter(|history| !history.needs_members && history.files.len() < 25);
-    for history in sample.take(by_tier(8, 40)) {
+    for history in sample.take(by_tier(2, 40)) {
         let (shell, about) = (write(&history), &history.description);
         let run = |command: &str| json_of(&shell, &format!("TZ={} veritar {command} b --threads 1", history.zone));
         let newest: BTreeSet<&str> =

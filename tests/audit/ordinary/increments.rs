@@ -1,5 +1,6 @@
 //! Increments without listings, which `tar --newer` and lists of files produce. The oracle is the source directory.
 
+use support::sampled;
 use support::shell::Shell;
 
 use super::{codes, json_of, names};
@@ -39,16 +40,19 @@ fn assert_restores(shell: &Shell, day: usize, options: &str) {
 
 #[test]
 fn a_chain_restores_its_source_and_needs_every_link() {
-    for (full, increment, option) in [
-        ("pack 0 www-$(on 0).tgz site", "listed $n www-$(on $n)-inc.tgz $m", ""),
-        ("pack 0 www-$(on 0).tgz site", "pack $n www-$(on $n)-inc.tgz site/disk/{a/new$n,b/$n,c/?}", ""),
-        ("pack 0 $(on 0)-F.tgz -V $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m -V $(ls b | tail -1)", ""),
-        ("pack 0 $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m --posix -V $(ls b | tail -1)", ""),
-        ("pack 0 www-$(on 0).tgz site", "newer $n www-$(on $n).tgz $m", "--incremental 'www-*'"),
-        ("pack 0 base-$(on 0).tgz site", "listed $n changes-$(on $n).tgz $m", "--incremental 'base-*'"),
-        ("pack 0 www.0.$(on 0).tgz site", "newer $n www.$n.$(on $n).tgz $m -V \"level $n\"", ""),
-        ("pack 0 all.1.tgz site", "listed $n all.$((n == 3 ? 11 : 100 + n)).tgz $m", "--incremental 'all.*'"),
-    ] {
+    for (full, increment, option) in sampled(
+        4,
+        [
+            ("pack 0 www-$(on 0).tgz site", "listed $n www-$(on $n)-inc.tgz $m", ""),
+            ("pack 0 www-$(on 0).tgz site", "pack $n www-$(on $n)-inc.tgz site/disk/{a/new$n,b/$n,c/?}", ""),
+            ("pack 0 $(on 0)-F.tgz -V $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m -V $(ls b | tail -1)", ""),
+            ("pack 0 $(on 0)-F.tgz site", "newer $n $(on $n)-I.tgz $m --posix -V $(ls b | tail -1)", ""),
+            ("pack 0 www-$(on 0).tgz site", "newer $n www-$(on $n).tgz $m", "--incremental 'www-*'"),
+            ("pack 0 base-$(on 0).tgz site", "listed $n changes-$(on $n).tgz $m", "--incremental 'base-*'"),
+            ("pack 0 www.0.$(on 0).tgz site", "newer $n www.$n.$(on $n).tgz $m -V \"level $n\"", ""),
+            ("pack 0 all.1.tgz site", "listed $n all.$((n == 3 ? 11 : 100 + n)).tgz $m", "--incremental 'all.*'"),
+        ],
+    ) {
         let shell = site();
         shell.ok(&format!("{JOB} {full}; for n in 1 2 3 4; do m=$((n - 1)); work $n; {increment}; done"));
         if !option.is_empty() {

@@ -4,7 +4,7 @@ use serde_json::Value;
 use support::databases::{MARIADB, POSTGRES, SHOP, has_postgres};
 use support::random::Random;
 use support::shell::Shell;
-use support::{by_tier, program, programs};
+use support::{by_tier, program, programs, sampled};
 use veritar_core::{TableSize, TableSizes};
 use veritar_history::{Baseline, CensusTaker, DatabaseSize, ItemChoices, Sighting};
 
@@ -44,7 +44,7 @@ fn an_audit_names_what_was_lost_and_nothing_else() {
         ("mv site/uploads site/app/media; mv site/shop.db site/app", None, 0),
     ];
     for ((change, lost, expected_exit), tar) in
-        cases.into_iter().flat_map(|case| [(case, "tar"), (case, "tar -g state")])
+        sampled(5, cases.into_iter().flat_map(|case| [(case, "tar"), (case, "tar -g state")]))
     {
         let nights = |days| {
             format!("for day in {days}; do sleep 0.01; {tar} -cf b/site-2030-01-0$day.tar site; sleep 0.01; done")
@@ -88,7 +88,7 @@ fn an_encrypted_series_keeps_the_last_copy_without_naming_it() {
         return;
     }
     let backup = "veritar backup command --name app --path site --to b --passphrase-file key --keep-last 1";
-    let shell = Shell::new(&format!("{SITE}; (umask 077; seq 9999 | md5sum > key); {backup}"));
+    let shell = Shell::new(&format!("{SITE}; (umask 077; echo insecure-test-secret > key); {backup}"));
     shell.ok("sqlite3 site/shop.db 'DROP TABLE customers'");
     for expected in [1, 0] {
         shell.ok(backup);
@@ -230,4 +230,18 @@ fn lost_tables_are_found_in_dumps_of_mariadb() {
         "mariadb shop -e 'delete from `my users` where seq > 9; drop database wiki'",
     );
     assert_eq!(lost, ["all.sql: wiki shop/my users", "one.sql: my users", "rows.sql: my users"]);
+}
+
+/// The files in `.git` are not counted, because Git packs them. An increment does not show their size.
+#[test]
+fn an_unchanged_git_repository_is_not_lost_in_an_increment() {
+    let shell = Shell::new(
+        "mkdir -p b site/.git/objects; seq 9000 | tee site/.git/objects/{1..20} > site/code
+         for day in 1 2 3 4; do
+             [ $day != 2 ] || rm state
+             echo $day >> site/code; sleep 0.02; tar -g state -cf b/site-2030-01-0$day.tar site; sleep 0.02
+         done",
+    );
+    let (exit, report) = audit(&shell, "");
+    assert_eq!((exit, lost_names(&report["series"][0]["lost_items"])), (0, vec![]));
 }

@@ -1,7 +1,7 @@
 //! What a quiet audit prints, night after night. The oracle is the mishap that each test causes.
 
-use support::programs;
 use support::shell::Shell;
+use support::{programs, sampled};
 
 use super::{json_of, names};
 
@@ -69,12 +69,15 @@ fn a_database_that_a_run_lacks_is_reported_that_morning() {
 #[test]
 fn frozen_data_is_reported_on_the_seventh_morning() {
     let frozen = "dump shop $((n < 5 ? 500 + n : 505)) $n";
-    for job in [
-        format!("{frozen} | save $n shop-$(on $n).sql"),
-        format!("{frozen} > shop.sql; echo $n > day; tar -c shop.sql day | save $n site-$(on $n).tar"),
-        "[ $n -gt 5 ] || seq 50$n > data; echo $n > job.log; tar -c data job.log | save $n site-$(on $n).tar"
-            .to_owned(),
-    ] {
+    for job in sampled(
+        3,
+        [
+            format!("{frozen} | save $n shop-$(on $n).sql"),
+            format!("{frozen} > shop.sql; echo $n > day; tar -c shop.sql day | save $n site-$(on $n).tar"),
+            "[ $n -gt 5 ] || seq 50$n > data; echo $n > job.log; tar -c data job.log | save $n site-$(on $n).tar"
+                .to_owned(),
+        ],
+    ) {
         let job = format!("{job}; dump atlas 70 $n | save $n atlas-$(on $n).sql");
         let shell = after(&format!("for n in $(seq 0 10); do {job}; done"));
         assert_eq!(mail(&shell, 11, &job, ""), SILENCE, "{job}");
@@ -91,11 +94,12 @@ fn lost_keys_and_settings_are_reported_until_they_are_accepted() {
     if !programs(&["openssl", "age", "age-keygen"]) {
         return;
     }
-    for (job, options) in [
-        ("tar -c site | save $n site-$(on $n).tar", ""),
-        ("tar -c site | save $n site.tar", "--results r"),
+    let jobs = [
         ("tar -c site | age -e -i id | save $n site-$(on $n).tar.age", "--results r --secret-key id"),
-    ] {
+        ("tar -c site | save $n site.tar", "--results r"),
+        ("tar -c site | save $n site-$(on $n).tar", ""),
+    ];
+    for (job, options) in sampled(3, jobs) {
         let shell = after(&format!("{SITE}; age-keygen -o id; openssl genpkey -algorithm ed25519 -out site/signer"));
         let options = format!("{options} --watch-item site/ledger");
         (0..3).for_each(|day| assert_eq!(mail(&shell, day, job, &options), SILENCE));

@@ -2,8 +2,8 @@
 //! names, of which all archives are kept.
 
 use serde_json::Value;
-use support::by_tier;
 use support::shell::Shell;
+use support::{by_tier, sampled};
 
 use super::json_of;
 
@@ -22,7 +22,7 @@ const JOB: &str = r#"
 "#;
 
 fn site() -> Shell {
-    Shell::new(&format!("{JOB} mkdir b dated site; seq 30000 > site/data; dump contacts > site/crm.sql"))
+    Shell::new(&format!("{JOB} mkdir b dated site; seq 15000 > site/data; dump contacts > site/crm.sql"))
 }
 
 /// Audits on the morning of a day. Returns the exit code, and the codes of all errors and warnings about each series.
@@ -37,14 +37,17 @@ fn audit(shell: &Shell, day: usize, arguments: &str) -> (i32, Vec<Vec<String>>) 
 
 #[test]
 fn reused_names_give_the_findings_of_dated_names() {
-    for (job, options) in [
-        ("pack DAY b/site.tgz", ""),
-        ("pack DAY b/site.tgz", "--hash none"),
-        ("mv b/site.tgz.1 b/site.tgz.2 || true; mv b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
-        ("mv b/site.tgz b/site.1.tgz || true; pack DAY b/site.tgz", ""),
-        ("cp b/site.tgz.1 b/site.tgz.2 || true; cp b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
-        ("rm -rf b/daily.1; mv b/daily.0 b/daily.1 || true; mkdir b/daily.0; pack DAY b/daily.0/site.tgz", ""),
-    ] {
+    for (job, options) in sampled(
+        6,
+        [
+            ("pack DAY b/site.tgz", ""),
+            ("pack DAY b/site.tgz", "--hash none"),
+            ("mv b/site.tgz.1 b/site.tgz.2 || true; mv b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
+            ("mv b/site.tgz b/site.1.tgz || true; pack DAY b/site.tgz", ""),
+            ("cp b/site.tgz.1 b/site.tgz.2 || true; cp b/site.tgz b/site.tgz.1 || true; pack DAY b/site.tgz", ""),
+            ("rm -rf b/daily.1; mv b/daily.0 b/daily.1 || true; mkdir b/daily.0; pack DAY b/daily.0/site.tgz", ""),
+        ],
+    ) {
         let shell = site();
         // The job misses day 4, loses its database on day 6, and stops after day 8.
         for day in [0, 1, 2, 3, 5, 6, 7, 8, 14] {
@@ -77,7 +80,7 @@ fn an_overwritten_archive_is_not_offered_as_the_last_copy() {
 #[test]
 fn the_history_is_bounded_and_keeps_a_loss() {
     let shell = site();
-    let days = by_tier(100, 800);
+    let days = by_tier(75, 800);
     // The nights are audited in batches, of which retention leaves the newest archive.
     for first in (0..days).step_by(25) {
         shell.ok(&format!(

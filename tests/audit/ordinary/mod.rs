@@ -215,6 +215,9 @@ fn stored_results_reports_and_rehearsals_apply_to_series() {
     let (exit, report) = audit(&shell, "--rehearsals history");
     assert_eq!((exit, codes(&report["series"][0])), (1, vec!["audit/rehearsal-failed"]));
     assert_eq!(report["series"][0]["to_restore"][0], "b/shop-2030-01-03.tar.gz");
+    shell.ok(&format!("{NIGHT}; seq 9002 > data/orders; night shop-2030-01-05.tar.gz"));
+    let (exit, report) = audit(&shell, "--rehearsals history");
+    assert_eq!((exit, codes(&report["series"][0])), (0, vec!["audit/rehearsal-failed"]), "a newer backup");
     shell.write("history", b"");
     assert_eq!(codes(&audit(&shell, "--rehearsals history").1["series"][0]), ["audit/not-rehearsed"]);
 

@@ -2,12 +2,12 @@
 
 use serde_json::Value;
 use support::shell::Shell;
-use support::{program, programs};
+use support::{program, programs, sampled};
 
 use super::{AUDIT, audit, json_of};
 
 /// Creates the directory `site`, and defines `dump`, and `night DAY...`, which packs the directory.
-const SITE: &str = r#"mkdir b site; seq 90000 > site/code
+const SITE: &str = r#"mkdir b site; seq 30000 > site/code
     sqlite3 shop.db 'CREATE TABLE orders AS SELECT value FROM generate_series(1, 300)'
     dump() { sqlite3 shop.db .dump; }
     night() { for day; do tar -czf b/site-2030-01-0$day.tar.gz site; done; }"#;
@@ -65,18 +65,21 @@ fn a_dump_that_has_become_unreadable_is_lost() {
         return;
     }
     let (old, new) = ("site/shop-2030-01-01.sql", "site/shop-2030-01-04.sql");
-    for (change, options, is_lost) in [
-        (format!("rm {old}; dump | lock other > {new}.age"), "", true),
-        (format!("rm {old}; dump | lock other > {new}.age"), "--secret-key key", true),
-        (format!("rm {old}; dump | lock key > {new}.age"), "--secret-key key", false),
-        (format!("rm {old}; dump | lock other > {new}.age"), "--skip-content '*.age'", false),
-        (format!("dump | lock other > {new}.age"), "", true),
-        (format!("dump | lock other > {old}.age"), "", false),
-        (format!("dump > {new}; rm {old}; dump | lock other > {old}.age"), "", false),
-        (format!(r"{{ printf '7z\xbc\xaf\x27\x1c'; dump | gzip; }} > {old}"), "", true),
-        (format!("dump | gzip | tail -c +40 > {old}"), "", true),
-        ("dump | lock other > site/wiki.sql.age".to_owned(), "", false),
-    ] {
+    for (change, options, is_lost) in sampled(
+        2,
+        [
+            (format!("rm {old}; dump | lock other > {new}.age"), "", true),
+            (format!("rm {old}; dump | lock other > {new}.age"), "--secret-key key", true),
+            (format!("rm {old}; dump | lock key > {new}.age"), "--secret-key key", false),
+            (format!("rm {old}; dump | lock other > {new}.age"), "--skip-content '*.age'", false),
+            (format!("dump | lock other > {new}.age"), "", true),
+            (format!("dump | lock other > {old}.age"), "", false),
+            (format!("dump > {new}; rm {old}; dump | lock other > {old}.age"), "", false),
+            (format!(r"{{ printf '7z\xbc\xaf\x27\x1c'; dump | gzip; }} > {old}"), "", true),
+            (format!("dump | gzip | tail -c +40 > {old}"), "", true),
+            ("dump | lock other > site/wiki.sql.age".to_owned(), "", false),
+        ],
+    ) {
         let shell = Shell::new(&format!("{SITE}; {KEYS}; dump > {old}; night 1 2 3; {change}; night 4"));
         let (exit, report) = audit(&shell, options);
         let expected = Vec::from_iter(is_lost.then_some("site/shop-*.sql"));
@@ -105,7 +108,7 @@ fn the_steps_recover_a_lost_item_from_the_last_intact_copy() {
     let with_receipts = "night() { veritar backup files site --to b --unencrypted; sleep 1; }";
     let with_dates = "night() { tar -czf b/site-$(date -d \"$((4 - $1)) days ago\" +%F).tar.gz site; }";
     for (night, results) in
-        [with_receipts, with_dates].into_iter().flat_map(|night| [(night, ""), (night, "--results r")])
+        sampled(3, [with_receipts, with_dates].into_iter().flat_map(|night| [(night, ""), (night, "--results r")]))
     {
         let command = format!("veritar audit b {results}");
         let shell = Shell::new(&format!(

@@ -205,6 +205,9 @@ fn the_sandbox_works_for_every_user_and_installation() {
         for user in
             ["", "--no-new-privs", "--bounding-set=-sys_admin,-net_admin", "--reuid=65534 --regid=65534 --clear-groups"]
         {
+            if !super::has_user_namespaces_as(user) {
+                continue;
+            }
             let script = format!(
                 "prefix=$1 spare=$2; shift 2; {make_private}
                  umask 077; exec setpriv {user} env PATH=\"$prefix/bin\" \"$@\""

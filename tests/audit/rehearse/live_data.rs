@@ -2,8 +2,8 @@
 //! data when it is loaded without the script.
 
 use support::databases::{MARIADB, POSTGRES, SHOP, has_postgres};
-use support::program;
 use support::shell::Shell;
+use support::{program, sampled};
 
 fn has_programs(programs: &[&str]) -> bool {
     programs.iter().chain(&["bash", "grep", "sed"]).all(|name| program(name))
@@ -23,12 +23,15 @@ fn a_temporary_superuser_is_demoted_however_the_dump_ends() {
     if !can_run_postgres() {
         return;
     }
+    let ends: Vec<&str> =
+        sampled(2, ["", ";", "; /* */ ;", "DROP ROLE nobody;", "DROP ROLE nobody;;", "SELECT 1;"]).collect();
+    let words = shlex::try_join(ends.clone()).unwrap();
     let out = Shell::new("").ok(&format!(
         r#"{POSTGRES}
         createdb log; psql -q log -c 'create role app; grant create on schema public to app; set role app;
             create table t as select generate_series(1, 3) id'
         pg_dump -x --use-set-session-authorization log > good; dropdb log
-        for end in '' ';' '; /* */ ;' 'DROP ROLE nobody;' 'DROP ROLE nobody;;' 'SELECT 1;'; do
+        for end in {words}; do
             sed "s|^\\\\\\.\$|&\n$end|" good > db.sql
             psql -qc 'drop role app'
             veritar restore-script db.sql --database log | psql -X -q -e -d postgres > echoed 2> warnings
@@ -36,7 +39,7 @@ fn a_temporary_superuser_is_demoted_however_the_dump_ends() {
             psql -At log -c "select count(*), (select rolsuper from pg_roles where rolname = 'app') from t"; dropdb log
         done"#
     ));
-    assert_eq!(out, "3|f\n".repeat(6));
+    assert_eq!(out, "3|f\n".repeat(ends.len()));
 }
 
 /// The database `shop` gets two foreign tables, of which one is a partition. Their rows are in the database `postgres`.
@@ -61,6 +64,18 @@ fn rows_of_foreign_tables_are_not_added_to_live_tables() {
     if !can_run_postgres() {
         return;
     }
+    let formats = [
+        "-Fp",
+        "--inserts",
+        "--column-inserts --rows-per-insert 9",
+        "--load-via-partition-root",
+        "--load-via-partition-root --inserts",
+        "-Fc --load-via-partition-root",
+        "-Ft",
+        "-Fd",
+    ];
+    let formats: Vec<&str> = sampled(5, formats).collect();
+    let words = shlex::try_join(formats.clone()).unwrap();
     let out = Shell::new("").ok(&format!(
         r#"{POSTGRES}{FOREIGN_TABLES}
         state() {{
@@ -68,8 +83,7 @@ fn rows_of_foreign_tables_are_not_added_to_live_tables() {
                 -c 'select count(*) from sales' -c 'select count(*) from pg_trigger')
             dropdb copy
         }}
-        for options in -Fp --inserts '--column-inserts --rows-per-insert 9' --load-via-partition-root \
-            '--load-via-partition-root --inserts' '-Fc --load-via-partition-root' -Ft -Fd; do
+        for options in {words}; do
             rm -rf dump; pg_dump $options --include-foreign-data books shop -f dump
             if test "$options" = -Ft; then mv dump dump.tar; mkdir dump; tar -xf dump.tar -C dump; fi
             restore dump; state
@@ -81,7 +95,7 @@ fn rows_of_foreign_tables_are_not_added_to_live_tables() {
         restore bare.sql || grep -o 'behind the foreign table large' errors; live
         createdb direct; psql -q direct < bare.sql > log; live"#
     ));
-    assert_eq!(out, "2 1 2 3 0\n".repeat(8) + "2 0 2 3 0\nbehind the foreign table large\n2\n6\n");
+    assert_eq!(out, "2 1 2 3 0\n".repeat(formats.len()) + "2 0 2 3 0\nbehind the foreign table large\n2\n6\n");
 }
 
 const RESTORE: &str = r#"
@@ -141,6 +155,7 @@ fn a_copy_whose_definitions_reach_a_live_database_is_refused() {
         "execute immediate concat('delete from sh', 'op', char(46), 'goods')",
         "begin prepare s from 'delete from shop.goods'; execute s; end",
     ];
+    let bodies: Vec<&str> = sampled(4, bodies).collect();
     let shell = Shell::new("");
     shell.write("bodies", (bodies.join("\n") + "\n").as_bytes());
     let out = shell.ok(&format!(

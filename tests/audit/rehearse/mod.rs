@@ -38,8 +38,13 @@ fn has_user_namespaces() -> bool {
     if !["unshare", "setpriv", "mount"].iter().all(|name| program(name)) {
         return false;
     }
-    let arguments = ["--user", "--map-root-user", "--mount", "--net", "mount", "-n", "-t", "tmpfs", "test", "/tmp"];
-    has(Need::UserNamespaces, tool("unshare").args(arguments).output().unwrap().status.success())
+    has_user_namespaces_as("")
+}
+
+/// Like [`has_user_namespaces`], with the rights that these options of `setpriv` leave.
+fn has_user_namespaces_as(user: &str) -> bool {
+    let script = format!("setpriv {user} unshare --user --map-root-user --mount --net mount -n -t tmpfs test /tmp");
+    has(Need::UserNamespaces, tool("sh").args(["-c", &script]).output().unwrap().status.success())
 }
 
 /// Whether PostgreSQL dumps can be rehearsed here. If not, the test is skipped.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use support::launch::{run, tool};
 use support::machine::Machine;
 use support::status::StatusFolder;
-use support::{at, corpus, passphrase, python_modules};
+use support::{ENCRYPTED_UCP, at, corpus, passphrase, python_modules};
 use veritar_audit::audit_schema;
 use veritar_backup::Status;
 use veritar_core::Limits;
@@ -281,7 +281,7 @@ fn reports_are_valid() {
     let schema = report_schema();
     let mut values = Vec::new();
     for archive in [
-        "kept/ucp-mke-3.4.5.tar.gpg",
+        ENCRYPTED_UCP,
         "kept/swarm-20.10.24.tgz",
         "good/ucp-mke-3.4.5.tar.gz.pgp",
         "bad/unknown-layout.tar",

@@ -11,13 +11,13 @@ use sequoia_openpgp::Cert;
 use sequoia_openpgp::cert::CertBuilder;
 use sequoia_openpgp::serialize::MarshalInto as _;
 use support::openpgp::{known, noise};
-use support::{by_tier, corpus, verify_source, whole};
+use support::{by_tier, corpus, options, sampled, whole};
 use veritar_backup::{ArchiveEncoding, CertificateFile, Compression, EncryptError, Encryption, SeipdVersion};
 use veritar_core::{KnownSecrets, Limits, Secret};
 use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
-use veritar_verify::Verdict;
+use veritar_verify::{Archive, Verdict, verify};
 
-const PASSPHRASE: &str = "rank porcelain otter";
+const PASSPHRASE: &str = "insecure-test-porcelain otter";
 
 pub(super) const COMPRESSIONS: [Compression; 3] = [Compression::None, Compression::Gzip(6), Compression::Zstd(3)];
 
@@ -107,10 +107,10 @@ fn encoded_archives_are_decoded() {
     let secrets = known(&[PASSPHRASE], &[secret]);
     // Parts of packets have up to 4 MiB.
     let sizes = [(0, 1), (1, 1), (5_000, 7), (700_000, 512), (4_500_000, 262_144), (9_500_000, 9_500_000)];
-    for (size, cut) in sizes.into_iter().take(by_tier(5, 6)) {
+    for (size, cut) in sizes.into_iter().take(by_tier(4, 6)) {
         let content = noise(size);
         // Every day, the size that needs several parts is only tried without compression.
-        let compressions = if size > 4 << 20 { by_tier(&COMPRESSIONS[..1], &COMPRESSIONS) } else { &COMPRESSIONS };
+        let compressions = if size > 1 << 18 { by_tier(&COMPRESSIONS[..1], &COMPRESSIONS) } else { &COMPRESSIONS };
         for &compression in compressions {
             let mut encodings = vec![by_certificates(compression, SeipdVersion::V1, vec![public.clone()])];
             encodings.push(by_certificates(compression, SeipdVersion::V2, vec![public.clone()]));
@@ -162,8 +162,10 @@ fn key_derivation_has_the_same_cost_as_with_gpg() {
     for (seipd, skesk, packet) in
         [(SeipdVersion::V1, "SKESK v4", "SEIPD v1"), (SeipdVersion::V2, "SKESK v6", "SEIPD v2")]
     {
-        let bytes = encoded(&by_passphrase(Compression::None, seipd), b"content", 7);
-        let reports = assert_decodes(&bytes, &known(&["wrong", PASSPHRASE], &[]), b"content", "by passphrase");
+        let encryption = Encryption { passphrases: vec![Secret::new(b"real".into())], seipd, ..Encryption::default() };
+        let encoding = ArchiveEncoding { compression: Compression::None, encryption: Some(encryption) };
+        let bytes = encoded(&encoding, b"content", 7);
+        let reports = assert_decodes(&bytes, &known(&["real"], &[]), b"content", "by passphrase");
         let detail = |name: &str| {
             let detail = reports[0].details.iter().find(|(known, _)| *known == name);
             detail.map_or("", |(_, value)| value.as_str())
@@ -173,6 +175,14 @@ fn key_derivation_has_the_same_cost_as_with_gpg() {
         assert!(detail("packet").starts_with(packet), "{:?}", reports[0]);
         assert!(detail("cipher").starts_with("AES-256"), "{:?}", reports[0]);
         assert_eq!((detail("compression"), detail("name"), detail("mode")), ("", "", "b"), "{:?}", reports[0]);
+    }
+}
+
+#[test]
+fn only_the_right_passphrase_decrypts() {
+    for seipd in [SeipdVersion::V1, SeipdVersion::V2] {
+        let bytes = encoded(&by_passphrase(Compression::None, seipd), b"content", 7);
+        assert_decodes(&bytes, &known(&["wrong", PASSPHRASE], &[]), b"content", "by passphrase");
         assert!(!is_complete(&bytes, &known(&["wrong"], &[])));
         assert!(!is_complete(&bytes, &KnownSecrets::default()));
         assert!(!bytes.windows(7).any(|window| window == b"content"));
@@ -187,12 +197,13 @@ fn any_one_key_decrypts() {
         let mut encoding =
             by_certificates(Compression::Zstd(3), seipd, vec![[&first.0[..], &second.0].concat(), first.0.clone()]);
         let encryption = encoding.encryption.as_mut().unwrap();
-        encryption.passphrases = vec![Secret::new(b"one".into()), Secret::new("zw\u{f6}lf \u{2713}".into())];
+        encryption.passphrases =
+            vec![Secret::new(b"insecure-test-one".into()), Secret::new("insecure-test-zw\u{f6}lf \u{2713}".into())];
         let (content, mut session_keys) = (noise(50_000), vec![]);
         let bytes = encoded(&encoding, &content, 50_000);
         for secrets in [
-            known(&["one"], &[]),
-            known(&["zw\u{f6}lf \u{2713}"], &[]),
+            known(&["insecure-test-one"], &[]),
+            known(&["insecure-test-zw\u{f6}lf \u{2713}"], &[]),
             known(&[], std::slice::from_ref(&first.1)),
             known(&[], std::slice::from_ref(&second.1)),
         ] {
@@ -212,9 +223,11 @@ fn any_one_key_decrypts() {
 fn partial_lengths_are_valid_and_large() {
     let (public, _) = new_certificate(|builder| builder);
     for seipd in [SeipdVersion::V1, SeipdVersion::V2] {
-        let sizes = [(0, 1), (100, 100), (600, 1), (12_000_000, 512), (12_000_000, 5_000_000)];
-        for (size, cut) in sizes.into_iter().take(by_tier(4, 5)) {
-            let bytes = encoded(&by_certificates(Compression::None, seipd, vec![public.clone()]), &noise(size), cut);
+        let sizes = [(0, 1), (100, 100), (600, 1), (by_tier(1_000_000, 12_000_000), 512), (12_000_000, 5_000_000)];
+        // Version 2 is written by sequoia, which is slow in a debug build.
+        let every_day = if seipd == SeipdVersion::V1 { 4 } else { 3 };
+        for (size, cut) in sizes.into_iter().take(by_tier(every_day, 5)) {
+            let bytes = encoded(&by_certificates(Compression::None, seipd, vec![public.clone()]), &vec![7; size], cut);
             let (mut at, mut packets) = (0, Vec::new());
             while at < bytes.len() {
                 let tag = bytes[at] & 0x3f;
@@ -241,7 +254,7 @@ fn partial_lengths_are_valid_and_large() {
             let tags: Vec<u8> = packets.iter().map(|packet| packet.0).collect();
             assert_eq!(tags, [1, 18]);
             let (_, partial) = packets[1].1.split_last().unwrap();
-            assert_eq!(partial.len() >= 2, size > 9_000_000, "{partial:?}");
+            assert_eq!(partial.len() >= 2, size >= 1_000_000, "{partial:?}");
             // Large parts mean few write calls.
             assert!(partial.iter().all(|length| *length >= 1 << 18), "{partial:?}");
         }
@@ -252,17 +265,20 @@ fn partial_lengths_are_valid_and_large() {
 fn encoded_backups_pass_the_verification() {
     let path = corpus().join("good/dtr-2.9.4-metadata.tar");
     let content = std::fs::read(&path).unwrap();
-    for compression in COMPRESSIONS {
+    for compression in sampled(2, COMPRESSIONS) {
         for is_encrypted in [false, true] {
-            let passphrases = vec![Secret::new(veritar_testkit::passphrase())];
+            let passphrases = vec![Secret::new(PASSPHRASE.into())];
             let encryption = is_encrypted.then(|| Encryption { passphrases, ..Encryption::default() });
             let encoding = ArchiveEncoding { compression, encryption };
             let bytes = encoded(&encoding, &content, 10_240);
             let name = format!("dtr-2.9.4-metadata.{}", encoding.extension());
-            let outcome = verify_source(&name, whole(&bytes), 2);
+            let verified = |bytes| {
+                verify(Archive::from_source(&name, whole(bytes)), &options(2), &mut known(&[PASSPHRASE], &[])).unwrap()
+            };
+            let outcome = verified(&bytes);
             assert_eq!(outcome.verdict, Verdict::Pass, "{name}: {:?}", outcome.findings);
             // Truncated archives fail.
-            let outcome = verify_source(&name, whole(&bytes[..bytes.len() / 2]), 2);
+            let outcome = verified(&bytes[..bytes.len() / 2]);
             assert_eq!(outcome.verdict, Verdict::Fail, "{name}: {:?}", outcome.findings);
         }
     }

@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 
 use support::launch::tool;
 use support::openpgp::{Gpg, known, noise};
-use support::{by_tier, is_nightly, program};
+use support::{by_tier, is_nightly, program, sampled};
 use veritar_backup::{ArchiveEncoding, Compression, Encryption, SeipdVersion};
 use veritar_core::Secret;
 
@@ -27,7 +27,7 @@ fn run(program: &str, arguments: &[&str], input: &Path) -> Output {
 fn gzip_and_zstd_decompress_the_archive() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("archive");
-    let content: Vec<u8> = noise(3_000_000).into_iter().map(|byte| byte & 0x1f).collect();
+    let content: Vec<u8> = noise(by_tier(600_000, 3_000_000)).into_iter().map(|byte| byte & 0x1f).collect();
     let high_zstd = Compression::Zstd(by_tier(9, 19));
     let cases = [("gzip", Compression::Gzip(1)), ("gzip", Compression::Gzip(9)), ("zstd", high_zstd)];
     for (name, compression) in cases.into_iter().chain([("zstd", Compression::Zstd(1))]) {
@@ -118,7 +118,7 @@ fn gpg_decrypts_with_its_secret_keys() {
     gpg.run(&["--quick-generate-key", "third@example.org", "nistp256", "sign", "never"]);
     gpg.run(&["--quick-add-key", &gpg.fingerprint("third@example.org"), "nistp384", "encr", "never"]);
     let users = ["first@example.org", "second@example.org", "third@example.org"];
-    for (user, armor) in users.into_iter().flat_map(|user| [(user, false), (user, true)]) {
+    for (user, armor) in sampled(3, users.into_iter().flat_map(|user| [(user, false), (user, true)])) {
         let arguments = [&["--export"][..], if armor { &["--armor"] } else { &[] }, &[user]].concat();
         let bytes =
             encoded(&by_certificates(Compression::None, SeipdVersion::V1, vec![gpg.run(&arguments)]), &content, 700);

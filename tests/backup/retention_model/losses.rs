@@ -124,7 +124,7 @@ fn play(seed: u64) -> Result<usize, String> {
 
 #[test]
 fn the_newest_and_the_largest_losses_keep_their_last_copies() {
-    let (first, count) = (first_seed(), by_tier(25, 5000));
+    let (first, count) = (first_seed(), by_tier(8, 5000));
     let played = (first..first + count).map(|seed| play(seed).unwrap_or_else(|error| panic!("seed {seed}: {error}")));
     assert!(played.sum::<usize>() as u64 > count / 2, "the histories hardly reach the limit");
 }

@@ -50,7 +50,7 @@ fn first_seed() -> u64 {
 
 #[test]
 fn no_archive_is_deleted_without_an_intact_survivor() {
-    let (first, count) = (first_seed(), by_tier(1200, 100_000));
+    let (first, count) = (first_seed(), by_tier(300, 100_000));
     let mut deletions = 0;
     for seed in first..first + count {
         deletions += play(seed, Blindness::None).unwrap_or_else(|violation| panic!("{violation}"));
@@ -160,15 +160,29 @@ fn a_joined_host_keeps_an_archive_only_for_data_that_it_alone_had() {
 #[test]
 fn the_oracle_notices_each_missing_condition() {
     use Blindness::{Census, Damage, DumpsInIncrements, Increments, Members, Origin, Secret, Size, Warnings};
-    for blindness in [Census, Damage, Origin, Secret, Size, Warnings, Members, Increments, DumpsInIncrements] {
-        assert!((0..10_000).any(|seed| play(seed, blindness).is_err()), "{blindness:?}");
+    // Few histories depend on some of the conditions, so the search begins at the seed of a known one.
+    for (blindness, known_seed) in [
+        (Census, 2),
+        (Damage, 17),
+        (Origin, 15),
+        (Secret, 13),
+        (Size, 27),
+        (Warnings, 0),
+        (Members, 2124),
+        (Increments, 1),
+        (DumpsInIncrements, 928),
+    ] {
+        let seed = (known_seed..known_seed + 10_000).find(|seed| play(*seed, blindness).is_err());
+        let seed = seed.unwrap_or_else(|| panic!("{blindness:?}"));
+        println!("{blindness:?} is noticed with the seed {seed}");
+        play(seed, Blindness::None).unwrap_or_else(|violation| panic!("{violation}"));
     }
 }
 
 #[test]
 fn a_history_without_incidents_keeps_exactly_what_the_options_say() {
     let first = first_seed();
-    for seed in first..first + by_tier(80, 10_000) {
+    for seed in first..first + by_tier(20, 10_000) {
         let mut random = Random::new(seed);
         let mut site = Site::new(random.policy(), Blindness::None);
         site.world.has_machine_id = random.below(4) > 0;

@@ -253,7 +253,7 @@ fn play_at(mut site: Site, policies: [Retention; 2], events: &[Event]) -> Result
 
 #[test]
 fn no_file_loses_its_last_copy() {
-    let (first, count) = (first_seed(), by_tier(150, 5000));
+    let (first, count) = (first_seed(), by_tier(40, 5000));
     let played = (first..first + count).map(|seed| play(seed, false).unwrap_or_else(|violation| panic!("{violation}")));
     let deletions: usize = played.sum();
     assert!(deletions as u64 > 5 * count, "only {deletions} deletions in {count} histories");

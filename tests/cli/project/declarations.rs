@@ -3,7 +3,7 @@
 use support::launch::{text, tool, wrapper};
 use support::shell::Shell;
 use support::subprocess::Subprocess;
-use support::{Need, at, passphrase, program, python_modules, skip, with_programs};
+use support::{ENCRYPTED_UCP, Need, at, passphrase, program, python_modules, skip, with_programs};
 
 /// A program that is not essential, and that every machine has which can build the tests.
 const COMPILER: &str = "cc";
@@ -23,7 +23,7 @@ fn an_absolute_path_needs_a_declaration_too() {
 #[test]
 fn scripts_and_veritar_find_a_program_only_after_its_declaration() {
     let shell = Shell::new("");
-    let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
+    let archive = at(ENCRYPTED_UCP);
     let by_veritar =
         format!("veritar verify {archive} --passphrase-command 'cc --version >&2 && cat {}'", passphrase());
     assert_eq!(shell.run("cc --version").0, 127);

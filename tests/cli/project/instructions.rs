@@ -50,7 +50,8 @@ fn dump(rows: u64) -> Vec<u8> {
 
 #[test]
 fn default_verification_costs_the_recorded_instructions() {
-    if !has(Need::CiBuild, cfg!(all(not(debug_assertions), target_arch = "x86_64"))) {
+    let is_ci = std::env::var_os("VERITAR_COUNT_INSTRUCTIONS").is_some();
+    if !has(Need::CiBuild, is_ci && cfg!(target_arch = "x86_64")) {
         return;
     }
     if !program("valgrind") {

@@ -6,7 +6,7 @@ mod privacy;
 
 use serde_json::Value;
 use support::shell::Shell;
-use support::{by_tier, corpus, has_root, passphrase};
+use support::{by_tier, corpus, has_root, passphrase, sampled};
 
 const NOTE: &str = "note: used stored results for ";
 
@@ -80,7 +80,7 @@ fn lists_of_the_corpus_give_the_same_answers() {
         let directory = corpus().join(directory).display().to_string();
         let list = format!("list {directory} {secrets} --format jsonl --hash sha256");
         // Both kinds of command write a list, each in its own way.
-        for first in [format!("find none {directory}"), format!("audit {directory}")] {
+        for first in sampled(2, [format!("audit {directory}"), format!("find none {directory}")]) {
             shell.run(&format!("rm -rf r; veritar {first} {secrets} --results r"));
             let stored = ask(&shell, &list);
             assert!(stored > 0, "{first}");

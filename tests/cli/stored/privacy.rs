@@ -51,7 +51,8 @@ fn a_list_needs_every_secret_that_its_archive_needs() {
         return;
     }
     let shell = Shell::new(&format!(
-        "{SITE}; {GPG} --passphrase-file one --quick-generate-key test future-default
+        "{SITE}; mkdir .gnupg; echo s2k-count 65536 > .gnupg/gpg-agent.conf
+        {GPG} --passphrase-file one --quick-generate-key test future-default
         {GPG} --passphrase-file one --export-secret-keys > locked.key
         tar -c site | {GPG} -e -r test > b/locked.tar.gpg
         age-keygen -o age.key; age-keygen -o unused.key

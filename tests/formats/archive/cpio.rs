@@ -209,3 +209,13 @@ fn salvage_does_not_take_a_compressed_member_for_a_layer() {
         );
     }
 }
+
+#[test]
+fn a_later_volume_is_recognised() {
+    if !program("cpio") {
+        return;
+    }
+    let shell = Shell::new("seq 900 | tee a b > c; printf '%s\\n' a b c | cpio -o -H newc | tail -c +1025 > later");
+    let (exit, report, _) = shell.run("veritar verify --allow-unknown later");
+    assert!(exit != 0 && report.contains("middle of a cpio archive"), "{report}");
+}

@@ -1,7 +1,7 @@
 //! Archives in several files: the volumes of GNU tar, and parts by `split`.
 
 use support::shell::Shell;
-use support::{at, by_tier, passphrase, program};
+use support::{ENCRYPTED_UCP, at, by_tier, passphrase, program};
 
 /// Files of which the second has a long name and spans three volumes.
 const FILES: &str =
@@ -95,8 +95,7 @@ fn parts_by_split_are_joined_outside_the_layers() {
     shell.fails("veritar list xaa xac", 1, &["xac does not follow xaa"]);
     // Nothing in a plain tar shows that two parts of one member were swapped.
     shell.fails("split -b 5120 t.tar y; veritar list yaa yab yad yac ya[e-z]", 0, &["warning: volume/doubtful"]);
-    let (encrypted, list) =
-        (at("kept/ucp-mke-3.4.5.tar.gpg"), format!("veritar list --passphrase-file {}", passphrase()));
+    let (encrypted, list) = (at(ENCRYPTED_UCP), format!("veritar list --passphrase-file {}", passphrase()));
     assert_eq!(shell.ok(&format!("split -n 3 {encrypted} z; {list} z??")), shell.ok(&format!("{list} {encrypted}")));
     // A volume that is a member of a tar is content, also at the start of a part.
     write_volumes(&shell, "--format=gnu");

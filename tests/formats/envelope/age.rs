@@ -13,7 +13,8 @@ use support::members::add;
 use support::random::Random;
 use support::samples::{IDENTITY, site};
 use support::{
-    allowing_unknown, by_tier, corpora, corpus, finding_codes, pieces, program, run_with_paths, scratch, whole,
+    ENCRYPTED_UCP, allowing_unknown, by_tier, corpora, corpus, finding_codes, pieces, program, run_with_paths, scratch,
+    whole,
 };
 use tempfile::TempDir;
 use veritar::{Archive, Outcome, Verdict, verify};
@@ -306,7 +307,7 @@ fn commands_read_identity_files_and_never_show_them() {
     age.write("keys", keys.as_bytes());
     age.write("other", &other);
     age.write("broken", &IDENTITY.as_bytes()[..70]);
-    age.write("a.tar.gpg", &fs::read(corpus().join("kept/ucp-mke-3.4.5.tar.gpg")).unwrap());
+    age.write("a.tar.gpg", &fs::read(corpus().join(ENCRYPTED_UCP)).unwrap());
 
     let cases = [
         ("verify --allow-unknown a.tar.age --secret-key keys", 0),
@@ -359,4 +360,14 @@ fn a_transfer_in_text_mode_is_undone() {
         let (exit, stdout, _) = age.veritar(&format!("repair converted.age --to {new} --secret-key identity"));
         assert!(exit == 0 && fs::read(age.0.path().join(new)).unwrap() == file, "{stdout}");
     }
+}
+
+/// The specification forbids this, so that a file with a passphrase can only come from someone who knows it.
+#[test]
+fn a_passphrase_beside_another_recipient_is_malformed() {
+    let (salt, key) = ("A".repeat(22), "A".repeat(43));
+    let file = format!("age-encryption.org/v1\n-> X25519 {key}\n{key}\n-> scrypt {salt} 10\n{key}\n--- {key}\n{key}");
+    let (_, report) = try_decrypt(whole(file.as_bytes()), &identity()).unwrap();
+    assert_eq!(codes(&report), ["age/malformed"]);
+    assert!(report.findings[0].message.contains("second recipient"), "{report:?}");
 }

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::Stdio;
 
 use support::launch::tool;
-use support::{by_tier, corpora, corpus, pieces, program, secrets, whole};
+use support::shell::Shell;
+use support::{by_tier, corpora, corpus, pieces, program, sampled, secrets, whole};
 use veritar_core::Limits;
 use veritar_core::code::{self, Severity};
 use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
@@ -118,11 +119,12 @@ fn output_of_compressors_is_decompressed() {
         ("compress", &["-c", "-f", "-b", "12"], "compress"),
         ("compress", &["-c", "-f", "-b", "10"], "compress"),
     ];
-    for (name, arguments, format) in commands.iter().step_by(by_tier(2, 1)) {
+    let contents = contents();
+    for (row, (name, arguments, format)) in sampled(2, commands).enumerate() {
         if !program(name) {
             continue;
         }
-        for (what, expected) in contents() {
+        for (what, expected) in sampled(3, &contents[by_tier(row % 3, 0)..]).cloned() {
             let Some(packed) = run(name, arguments, &expected) else { panic!("{name} {arguments:?} on {what}") };
             // ncompress and pbzip2 may write nothing for an empty input.
             if packed.is_empty() {
@@ -395,5 +397,22 @@ fn bombs_of_any_format_stop_at_the_ratio_limit() {
         assert_eq!(codes(&reports[0], Severity::Error), [code::LIMIT_REACHED.id].into(), "{name}");
         assert!(content.len() < 32 << 20, "{name}: {} bytes", content.len());
         assert_eq!(read_layers(pieces(&packed, &[7, 1000]), 1, &limits).1, reports, "{name}");
+    }
+}
+
+#[test]
+fn the_checksum_of_a_gzip_header_is_checked_as_by_gzip() {
+    let shell = Shell::new("seq 99 > data; tar -c data | gzip -n > plain.tgz");
+    let plain = shell.read("plain.tgz");
+    // The flag FHCRC announces the lower half of the header's CRC-32 (RFC 1952, section 2.3.1).
+    let mut header = plain[..10].to_vec();
+    header[3] |= 2;
+    let mut crc = flate2::Crc::new();
+    crc.update(&header);
+
+    for (checksum, expected) in [(crc.sum(), 0), (crc.sum() ^ 1, 1)] {
+        shell.write("a.tgz", &[&header[..], &checksum.to_le_bytes()[..2], &plain[10..]].concat());
+        assert_eq!(shell.run("gzip -t a.tgz").0, expected);
+        assert_eq!(shell.run("veritar verify --allow-unknown a.tgz").0, expected);
     }
 }

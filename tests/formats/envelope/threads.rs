@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use flate2::Crc;
 use support::launch::tool;
-use support::{by_tier, corpora, corpus, is_nightly, pieces, program, secrets, whole};
+use support::{by_tier, corpora, corpus, is_nightly, pieces, program, sampled, secrets, whole};
 use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
 use veritar_core::{Depth, Entry, Limits, code};
 use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
@@ -35,9 +35,10 @@ fn unwrap(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>,
 /// Decodes on one thread, and checks that several threads give the same, from memory and from a stream.
 fn compare_threads(case: &str, bytes: &[u8], limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
     let expected = unwrap(whole(bytes), 1, limits);
-    for (threads, source) in
-        [(2, whole(bytes)), (3, pieces(bytes, &[100_000])), (3, whole(bytes)), (9, pieces(bytes, &[70_001, 4096]))]
-    {
+    for (threads, source) in sampled(
+        3,
+        [(2, whole(bytes)), (3, pieces(bytes, &[100_000])), (3, whole(bytes)), (9, pieces(bytes, &[70_001, 4096]))],
+    ) {
         let again = unwrap(source, threads, limits);
         assert_eq!(again.1, expected.1, "{case} on {threads} threads");
         assert!(again.0 == expected.0, "{case}: different content on {threads} threads");
@@ -337,11 +338,11 @@ fn aead_message(format: AeadFormat, mode: u8, exponent: u8, content: &[u8]) -> (
 #[test]
 fn aead_chunks_are_decrypted_alike_on_all_threads() {
     let limits = Limits::default();
-    for (format, mode) in [(AeadFormat::Seipd2, 1), (AeadFormat::Seipd2, 3), (AeadFormat::Gnupg, 2)] {
+    for (format, mode) in sampled(2, [(AeadFormat::Seipd2, 1), (AeadFormat::Seipd2, 3), (AeadFormat::Gnupg, 2)]) {
         // Below 4 KiB chunks are decrypted one by one, above in batches of 64 or 96, or singly if two exceed a thread's
         // share.
         let sizes = [(6, 999_000), (5, 100_000), (8, 1_000_000), (12, 1_500_000), (13, 512 << 10)];
-        for (exponent, size) in sizes.into_iter().step_by(by_tier(3, 1)) {
+        for (exponent, size) in sizes.into_iter().step_by(by_tier(5, 1)) {
             let content = random_bytes(size);
             let case = format!("{format:?}, mode {mode}, {size} bytes in chunks of {}", 64 << exponent);
             let (message, _) = aead_message(format, mode, exponent, &content);
@@ -355,7 +356,7 @@ fn aead_chunks_are_decrypted_alike_on_all_threads() {
 fn damage_in_aead_chunks_is_reported_alike_on_all_threads() {
     let limits = Limits::default();
     let content = random_bytes(600_000);
-    for (format, mode, exponent) in [(AeadFormat::Seipd2, 2, 6), (AeadFormat::Gnupg, 2, 8)] {
+    for (format, mode, exponent) in sampled(2, [(AeadFormat::Seipd2, 2, 6), (AeadFormat::Gnupg, 2, 8)]) {
         let (message, first_chunk) = aead_message(format, mode, exponent, &content);
         let sealed_chunk = (64 << exponent) + 16;
         let chunks = (message.len() - first_chunk) / sealed_chunk;

@@ -68,6 +68,7 @@ fn outcomes_match_the_expectations() {
     let mut problems = Vec::new();
     for (name, path) in archives() {
         let (expected, outcome) = (expectation(&name), verify_file(&path, 2));
+        assert_bytes_add_up(&name, &path, &outcome);
         let mut report = Vec::new();
         let result = [ArchiveReport::Outcome(Box::new(outcome.clone().into()))];
         write_text(&mut report, &result, true).unwrap();
@@ -110,7 +111,7 @@ fn outcomes_match_the_expectations() {
 /// threads. Every other archive swaps the numbers of threads, so that the corpus covers all combinations. `part` of
 /// four tests runs in parallel. The everyday run takes every third archive.
 fn outcome_is_independent_of_chunk_sizes_and_threads(part: usize) {
-    let sample = archives().into_iter().enumerate().step_by(by_tier(3, 1));
+    let sample = archives().into_iter().enumerate().step_by(by_tier(7, 1));
     for (index, (name, path)) in sample.filter(|(index, _)| index % 4 == part) {
         let bytes = std::fs::read(&path).unwrap();
         let expected = verify_source(&name, whole(&bytes), 1);
@@ -165,20 +166,16 @@ fn an_extension_header_that_arrives_before_its_content_is_reported_once() {
     assert_eq!(outcome.findings.iter().filter(|finding| finding.code == &code::TAR_SIGNED_CHECKSUM).count(), 1);
 }
 
-#[test]
-fn byte_counts_add_up_to_the_file_size() {
-    for (name, path) in archives().into_iter().step_by(by_tier(3, 1)) {
-        let outcome = verify_file(&path, 1);
-        assert_eq!(outcome.bytes, path.metadata().unwrap().len(), "{name}");
-        if let (Some(totals), [_]) = (outcome.totals, &outcome.layers[..]) {
-            let sum = totals.header_bytes
-                + totals.payload_bytes
-                + totals.padding_bytes
-                + totals.end_marker_bytes
-                + totals.trailer_bytes
-                + totals.lost_bytes;
-            assert_eq!(sum, outcome.bytes, "{name}");
-        }
+fn assert_bytes_add_up(name: &str, path: &Path, outcome: &Outcome) {
+    assert_eq!(outcome.bytes, path.metadata().unwrap().len(), "{name}");
+    if let (Some(totals), [_]) = (outcome.totals, &outcome.layers[..]) {
+        let sum = totals.header_bytes
+            + totals.payload_bytes
+            + totals.padding_bytes
+            + totals.end_marker_bytes
+            + totals.trailer_bytes
+            + totals.lost_bytes;
+        assert_eq!(sum, outcome.bytes, "{name}");
     }
 }
 

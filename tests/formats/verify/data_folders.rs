@@ -254,7 +254,11 @@ fn snapshots_encrypted_by_gpg_or_packed_by_zip_pass() {
     let (home, to, from) = (path(""), path("snapshot.db.gpg"), path("snapshot.db"));
     let encrypt =
         ["--homedir", &home, "--batch", "--pinentry-mode", "loopback", "--passphrase-file", &path("passphrase")];
-    let gpg = tool("gpg").args(encrypt).args(["--symmetric", "--output", &to, &from]).output().unwrap();
+    let gpg = tool("gpg")
+        .args(encrypt)
+        .args(["--s2k-count=1048576", "--symmetric", "--output", &to, &from])
+        .output()
+        .unwrap();
     assert!(gpg.status.success(), "{}", text(&gpg));
     let zip = tool("zip").args(["-j", &path("snapshot.zip"), &from]).output().unwrap();
     assert!(zip.status.success(), "{}", text(&zip));

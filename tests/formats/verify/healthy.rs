@@ -19,7 +19,7 @@ fn sql_of_an_unknown_writer_fails_exactly_if_it_ends_inside_a_row() {
         return;
     }
     let shell = Shell::new(SITE);
-    for seed in 0..by_tier(5, 100) {
+    for seed in 0..by_tier(2, 100) {
         let mut random = Random::new(seed);
         let pieces = ["it's", "\\", ";", "--", "#", "/*", "\"", ");", "\n", "$$", "a b"];
         let mut value = || (0..4).map(|_| pieces[random.below(pieces.len())]).collect::<String>();

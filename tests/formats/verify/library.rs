@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::path::PathBuf;
 
 use sha2::{Digest as _, Sha256};
-use support::{corpus, secrets};
+use support::{ENCRYPTED_UCP, corpus, secrets};
 use veritar::{Error, KnownSecrets, ReadOptions, Verdict, VerifyOptions, read_members, verify_with_digests};
 
 fn archive() -> PathBuf {
@@ -71,7 +71,7 @@ fn members_of_a_damaged_archive_end_with_an_error() {
 
 #[test]
 fn a_missing_passphrase_is_no_damage() {
-    let encrypted = corpus().join("kept/ucp-mke-3.4.5.tar.gpg");
+    let encrypted = corpus().join(ENCRYPTED_UCP);
     let mut members = 0;
     let mut read = |secrets: &mut KnownSecrets| {
         read_members(&encrypted, &ReadOptions::default(), secrets, |_| {

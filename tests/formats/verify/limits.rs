@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use support::{corpus, options, secrets};
+use support::{ENCRYPTED_UCP, corpus, options, secrets};
 use veritar_core::Limits;
 use veritar_core::code::{self, Code};
 use veritar_envelope::Integrity;
@@ -74,7 +74,7 @@ fn every_limit_can_be_reached() {
         ("path-bytes", 30, corpus_archive(dtr), &code::LIMIT_REACHED),
         ("path-depth", 2, corpus_archive(dtr), &code::LIMIT_REACHED),
         ("layers", 1, corpus_archive("good/ucp-mke-3.4.5.tar.gz.pgp"), &code::LIMIT_REACHED),
-        ("openpgp-nesting", 1, corpus_archive("kept/ucp-mke-3.4.5.tar.gpg"), &code::LIMIT_REACHED),
+        ("openpgp-nesting", 1, corpus_archive(ENCRYPTED_UCP), &code::LIMIT_REACHED),
         ("openpgp-session-keys", 0, corpus_archive("good/ucp-mke-3.4.5.tar.pgp"), &code::LIMIT_REACHED),
         ("openpgp-chunk-bytes", 1 << 10, in_memory(aead_chunks()), &code::LIMIT_REACHED),
         ("openpgp-packet-bytes", 4, corpus_archive("good/ucp-mke-3.4.5.tar.pgp"), &code::LIMIT_REACHED),
@@ -177,7 +177,7 @@ fn ratio_limit_stops_decompression() {
     // gzip compresses zeros to about a thousandth.
     let bytes: u64 = support::by_tier(64, 256) << 20;
     let mut tar = Tarball::default().header(&Header { name: b"zeros", size: octal(bytes), ..Header::default() });
-    tar.0.resize(tar.0.len() + usize::try_from(bytes).unwrap(), 0);
+    tar.0.extend_from_slice(&vec![0; usize::try_from(bytes).unwrap()]);
     let packed = veritar_testkit::gzip(&tar.end());
     let verify_with_ratio = |ratio, ratio_after_bytes| {
         let mut options = options(2);

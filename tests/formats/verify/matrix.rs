@@ -475,7 +475,7 @@ fn cells(folder: &Path) -> Vec<Cell> {
         assert!(!unwrap(wrapper, &home, &path).0, "{} cannot read the undamaged backup", wrapper.read[0]);
         let damages = damage::wrapped(wrapper.column, &bytes, wrapper.marks).into_iter().enumerate();
         // Every day, each wrapper gets an eighth of the rows, and the next wrapper gets the next eighth.
-        let is_sampled = |row: usize| (row + goods.len()).is_multiple_of(by_tier(8, 1));
+        let is_sampled = |row: usize| (row + goods.len()).is_multiple_of(by_tier(11, 1));
         let chosen = damages.filter(|(row, damaged)| is_sampled(*row) || is_listed(damaged));
         add(WRAPPED, Some(wrapper), chosen.map(|(_, damaged)| damaged).collect());
     }
@@ -693,7 +693,7 @@ fn damage_is_reported_if_the_tar_was_wrapped_afterwards() {
     let plain_good = verify_source("good", whole(&tar), 1);
     for wrap in [gzip, message] as [Wrap; 2] {
         let good = verify_source("good", whole(&wrap(&tar)), 1);
-        for damaged in damage::blocks(&members).into_iter().chain(damage::whole(&members)).step_by(by_tier(5, 1)) {
+        for damaged in damage::blocks(&members).into_iter().chain(damage::whole(&members)).step_by(by_tier(11, 1)) {
             let (plain, wrapped) = (check(&damaged.bytes, &plain_good), check(&wrap(&damaged.bytes), &good));
             assert_eq!(wrapped, plain, "{} / {}", damaged.row, damaged.column);
         }

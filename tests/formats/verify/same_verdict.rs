@@ -167,7 +167,7 @@ fn a_dump_in_utf_16_fails_as_a_member_but_a_script_does_not() {
 fn every_product_has_the_same_verdict_in_every_position() {
     let mut random = Random::new(55);
     // The directory of a worker is never a backup.
-    for (set, good) in GOOD.iter().filter(|(set, _)| *set != "swarm-worker").step_by(by_tier(4, 1)) {
+    for (set, good) in GOOD.iter().filter(|(set, _)| *set != "swarm-worker").step_by(by_tier(9, 1)) {
         let mishaps = by_tier(&[Mishap::None, Mishap::Truncated][..], &Mishap::ALL);
         check(&format!("of-{set}.tar"), &pack(&good()), mishaps, &mut random);
     }

@@ -70,7 +70,7 @@ fn two_backups_get_the_worse_of_their_verdicts() {
         add(&mut members, "v/b/notes.txt", b"bread");
         verify(&members).verdict == Verdict::Pass
     };
-    for one in at_top.iter().step_by(by_tier(7, 1)).filter(allows_other_members) {
+    for one in at_top.iter().step_by(by_tier(15, 1)).filter(allows_other_members) {
         // A second directory of the same product inside the first one is a copy, which does not decide the verdict.
         let is_other_product = |other: &&Backup| other.product() != one.product();
         let partners: Vec<&Backup> = in_volume.iter().filter(is_other_product).collect();

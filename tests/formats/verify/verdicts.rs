@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use support::{by_tier, corpus, options, secrets, verify_source, whole};
+use support::{ENCRYPTED_UCP, by_tier, corpus, options, secrets, verify_source, whole};
 use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, Entry, Limits};
@@ -126,7 +126,7 @@ fn rendered(outcome: Outcome) -> String {
 
 #[test]
 fn report_of_a_tampered_message_does_not_depend_on_the_offset() {
-    for name in ["kept/ucp-mke-3.4.5.tar.gpg", "good/ucp-mke-3.4.5.tar.gz.pgp"] {
+    for name in [ENCRYPTED_UCP, "good/ucp-mke-3.4.5.tar.gz.pgp"] {
         let bytes = corpus_bytes(name);
         // Starts after the session key, the packet header and the prefix: damage there prevents decryption.
         let mut reports = BTreeSet::new();
@@ -148,7 +148,7 @@ fn report_of_a_tampered_message_does_not_depend_on_the_offset() {
 #[test]
 fn reached_limits_are_not_reported_as_damage() {
     let mut reached = 0;
-    for name in ["kept/swarm-20.10.24.tgz", "kept/ucp-mke-3.4.5.tar.gpg", "good/ucp-mke-3.4.5.tar.gz.pgp"] {
+    for name in ["kept/swarm-20.10.24.tgz", ENCRYPTED_UCP, "good/ucp-mke-3.4.5.tar.gz.pgp"] {
         for bytes in [2_000, 20_000, 50_000] {
             let mut options = options(2);
             options.read.limits.set("output-bytes", bytes).unwrap();

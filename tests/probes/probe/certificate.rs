@@ -544,7 +544,7 @@ fn every_bit_flip_is_found() {
         assert_eq!(check_issuer(chain(&check_once(&pem)), chain(issuers)), PairCheck::Match, "{name}");
         let mut found_alone = 0;
         for content in [pem.trim_ascii_end(), &der] {
-            for (at, bit, flipped) in bit_flips(content).step_by(by_tier(7, 1)) {
+            for (at, bit, flipped) in bit_flips(content).step_by(by_tier(23, 1)) {
                 let result = check_once(&flipped);
                 found_alone += usize::from(has_warning(&result));
                 let is_found = has_warning(&result)
@@ -554,7 +554,7 @@ fn every_bit_flip_is_found() {
         }
         println!(
             "{name}: {found_alone} of {} flips are found without the issuer",
-            (pem.trim_ascii_end().len() + der.len()) * 8 / by_tier(7, 1)
+            (pem.trim_ascii_end().len() + der.len()) * 8 / by_tier(23, 1)
         );
     }
 }

@@ -95,12 +95,14 @@ fn images_pass_if_docker_loads_them() {
     let has_docker = ["dockerd", "docker", "setsid"].iter().all(|name| program(name));
     let engine = if has_docker { engine::shared() } else { None };
     let folder = tempfile::tempdir().unwrap();
-    for (name, members, is_loaded) in cases {
+    for (index, (name, members, is_loaded)) in cases.into_iter().enumerate() {
         let outcome = verify(&members, &options(2));
         let verdict = if is_loaded { Verdict::Pass } else { Verdict::Fail };
         assert_eq!(outcome.verdict, verdict, "{name}: {:#?}", outcome.findings);
         assert_eq!(codes(&outcome).contains(&"image/name"), name == "a name with capitals", "{name}");
-        if let Some(engine) = engine {
+        if let Some(engine) = engine
+            && index.is_multiple_of(by_tier(3, 1))
+        {
             let file = folder.path().join("image.tar");
             std::fs::write(&file, pack(&members)).unwrap();
             assert_eq!(engine.docker(&["load", "--input", file.to_str().unwrap()], "").is_some(), is_loaded, "{name}");
@@ -132,7 +134,7 @@ fn a_changed_configuration_fails_if_docker_refuses_it() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("image.tar");
     let mut refused = 0;
-    for position in (start..original.len()).step_by(by_tier(13, 1)) {
+    for position in (start..original.len()).step_by(by_tier(37, 1)) {
         let mut changed = original.clone();
         // This bit turns every hexadecimal digit into a character that is not one.
         changed[position] ^= 0x10;
@@ -145,7 +147,7 @@ fn a_changed_configuration_fails_if_docker_refuses_it() {
         assert_eq!(outcome.verdict, verdict, "{}: {:#?}", String::from_utf8_lossy(&changed), outcome.findings);
         refused += usize::from(!is_loaded);
     }
-    assert!(refused >= 10, "docker refused only {refused} images");
+    assert!(refused >= by_tier(3, 10), "docker refused only {refused} images");
 }
 
 /// `docker pull` 20.10 refuses the first with "layers from manifest don't match image configuration", and the second

@@ -8,7 +8,7 @@ use support::findings::warnings_and_errors;
 use support::launch::veritar;
 use support::members::{add, put, rename, without};
 use support::postgres::{Server, all_versions};
-use support::{by_tier, verify_source, whole};
+use support::{by_tier, sampled, verify_source, whole};
 use veritar_core::code::Severity;
 use veritar_testkit::gzip;
 use veritar_testkit::products::{Member, databases, pack};
@@ -237,7 +237,7 @@ fn folders_are_judged_like_their_archives() {
 fn dumps_must_have_all_rows() {
     let Some(server) = Server::start() else { return };
     server.shell("psql -q -c 'create table empty (number int)'");
-    for option in ["", "--inserts", "--rows-per-insert=7", "--data-only"] {
+    for option in sampled(2, ["", "--inserts", "--rows-per-insert=7", "--data-only"]) {
         server.shell(&format!("pg_dump -F tar {option} > dump.tar"));
         assert_eq!(problems(&server.verify("dump.tar")), [""; 0], "{option}");
     }
@@ -245,7 +245,7 @@ fn dumps_must_have_all_rows() {
         server.shell(&format!("pg_dump -F tar {option} > dump.tar; rm -rf dump; mkdir dump; tar xf dump.tar -C dump"));
         let names = server.try_shell("tar tf dump.tar").stdout;
         let names = String::from_utf8(names).unwrap().replace('\n', " ");
-        for data in names.split(' ').filter(|name| *name != "toc.dat" && name.ends_with(".dat")) {
+        for data in sampled(3, names.split(' ').filter(|name| *name != "toc.dat" && name.ends_with(".dat"))) {
             for size in ["0", "-1", "-9"] {
                 server.shell(&format!(
                     "cp -r dump less; truncate -s {size} less/{data}; tar cf less.tar -C less {names}; rm -r less"

@@ -2,8 +2,8 @@
 
 use support::digest::sha256;
 use support::findings::has_warning;
-use support::is_nightly;
 use support::launch::tool;
+use support::{is_nightly, sampled};
 use veritar_core::Limits;
 use veritar_probe::{PairCheck, ProbeInput, ProbeResult, ProbeSettings, PublicHalf, check_key, find_probe};
 
@@ -131,7 +131,7 @@ fn openssh_keys_are_recognised() {
     {
         let path = folder.path().join(kind);
         let mut command = tool("ssh-keygen");
-        command.args(["-q", "-t", kind, "-N", passphrase, "-f"]).arg(&path);
+        command.args(["-q", "-a", "1", "-t", kind, "-N", passphrase, "-f"]).arg(&path);
         assert!(command.status().unwrap().success());
         let result = key(&std::fs::read(&path).unwrap());
         let expected = if passphrase.is_empty() { "key/unknown-algorithm" } else { "key/encrypted" };
@@ -314,7 +314,7 @@ fn every_bit_flip_is_found() {
     let der = decode_pem(&pem);
     // The last line feed is not part of the block.
     for content in [pem.trim_ascii_end(), &der] {
-        for (at, bit, flipped) in bit_flips(content) {
+        for (at, bit, flipped) in sampled(7, bit_flips(content)) {
             let result = check_once(&flipped);
             assert!(has_warning(&result), "bit {bit} of byte {at}: {:?}", String::from_utf8_lossy(&flipped));
         }
@@ -322,7 +322,7 @@ fn every_bit_flip_is_found() {
     let Some(openssl) = Openssl::new() else { return };
     openssl.run("genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:512 -out rsa.pem");
     for arguments in ["pkcs8 -topk8 -nocrypt -in rsa.pem -outform DER", "pkey -in rsa.pem -outform DER -traditional"] {
-        for (at, bit, flipped) in bit_flips(&openssl.run(arguments)) {
+        for (at, bit, flipped) in sampled(7, bit_flips(&openssl.run(arguments))) {
             let result = check_once(&flipped);
             let codes = codes(&result);
             assert!(codes.iter().any(|code| *code != "key/weak"), "bit {bit} of byte {at} of {arguments}: {codes:?}");

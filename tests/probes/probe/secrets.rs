@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use support::launch::tool;
-use support::{corpus, pieces, program, verify_file, verify_source, whole};
+use support::{ENCRYPTED_UCP, corpus, pieces, program, verify_file, verify_source, whole};
 use veritar_probe::{ProbeSettings, SCANNED_BYTES};
 use veritar_report::{ArchiveReport, report_document, write_json, write_text};
 use veritar_testkit::mangled::random;
@@ -103,7 +103,7 @@ fn secrets_of_swarms_and_products() {
     let mke = verify_source("mke", whole(&pack(&products::mke())), 1);
     assert_eq!(mke.secrets.members, 3);
     assert!(listed(&mke).iter().all(|line| line.contains("/key.pem: ")), "{mke:?}");
-    let sealed = verify_file(&corpus().join("kept/ucp-mke-3.4.5.tar.gpg"), 1);
+    let sealed = verify_file(&corpus().join(ENCRYPTED_UCP), 1);
     assert!(sealed.secrets.encrypted && sealed.secrets.members == 3, "{:?}", sealed.secrets);
     let dtr = verify_source("dtr", whole(&pack(&products::dtr())), 1);
     assert_eq!((dtr.secrets.members, dtr.verdict), (0, Verdict::Pass));

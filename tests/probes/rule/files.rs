@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use proptest::prelude::*;
+use support::by_tier;
 use support::rules::{Member, directory, entry, errors, file, set};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, EntryKind, Finding, Limits};
@@ -1155,7 +1156,7 @@ fn listings() -> impl Strategy<Value = Vec<Member>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: by_tier(64, 256), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_result_does_not_depend_on_the_order_of_entries(

@@ -213,7 +213,7 @@ fn an_audit_begins_with_a_table_of_its_series() {
             # Only the damaged series is old. From noon on, the others would be reported for missing yesterday.
             days="2 1 0"; [ $name != wiki ] || days="4 3 2"
             for ago in $days; do
-                seq $((9000 - ago)) > $name/$name.csv; tar -czf "$(archive $name $ago)" $name
+                seq $((900 - ago)) > $name/$name.csv; tar -czf "$(archive $name $ago)" $name
             done
         done
         truncate -s 900 "$(archive wiki 2)""#,

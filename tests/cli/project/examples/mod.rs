@@ -8,7 +8,8 @@ use std::path::Path;
 use std::process::Output;
 
 use support::launch::{path_with_veritar, tool, wrapper};
-use support::{Need, at, has, passphrase, python_modules, root, scratch};
+use support::shell::Shell;
+use support::{ENCRYPTED_UCP, Need, at, has, passphrase, python_modules, root, scratch};
 
 /// Schemas of others. `.ci/install` downloads them.
 const WHEELS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/schemas");
@@ -32,7 +33,7 @@ fn examples_are_valid_and_verify_backups() {
         let folder = scratch();
         let backups = folder.path().join("backups");
         fs::create_dir(&backups).unwrap();
-        let archive = at("kept/ucp-mke-3.4.5.tar.gpg");
+        let archive = at(ENCRYPTED_UCP);
         fs::copy(&archive, backups.join("good.tar.gpg")).unwrap();
         let secret = if *is_file { passphrase() } else { fs::read_to_string(passphrase()).unwrap() };
         // The sample backup is from 2021.
@@ -65,6 +66,19 @@ fn workflows_are_valid_and_call_the_lists_of_checks() {
         let commands = commands_of(name).unwrap();
         assert_eq!(commands.trim(), "", "{name} must leave its commands to .ci/run");
     }
+}
+
+/// A hosted job runs one stage, and shows only its exit code.
+#[test]
+fn a_stage_that_could_not_run_does_not_pass() {
+    let shell = Shell::new(&format!("mkdir -p a/.ci a/tests/released bin; cp {:?} a/.ci", root().join(".ci/run")));
+    shell.ok("touch a/tests/released/commits; ln -s /bin/true bin/cc");
+    let exit_code = |cargo: &str, stages: &str| {
+        shell.run(&format!("ln -sf /bin/{cargo} bin/cargo; PATH=$PWD/bin:$PATH bash a/.ci/run {stages}")).0
+    };
+    assert_eq!(exit_code("true", "corpora"), 77);
+    assert_eq!(exit_code("true", "format corpora"), 0);
+    assert_eq!(exit_code("false", "format corpora"), 1);
 }
 
 /// Checks a file against the schema of the program that reads it, and returns its commands, one a line. `None` if

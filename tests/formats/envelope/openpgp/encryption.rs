@@ -73,7 +73,7 @@ fn aead_message(format: AeadFormat, mode: u8, chunk_size: u8) -> AeadMessage<'st
 fn reads_chunks_of_every_format_mode_and_size() {
     for format in [AeadFormat::Seipd2, AeadFormat::Gnupg] {
         for mode in [1, 2, 3] {
-            for chunk_size in [0, 3, 13] {
+            for chunk_size in [0, 3, 13].into_iter().take(by_tier(2, 3)) {
                 let chunk = 64 << chunk_size;
                 // The literal data packet has 12 bytes before its content.
                 let sizes = [chunk - 12, 0, 1, chunk - 13, chunk - 11, 2 * chunk - 12, 3 * chunk + 5];
@@ -229,10 +229,7 @@ fn invalid_and_unsupported_parameters_have_different_errors() {
 /// Encrypts with sequoia-openpgp: as SEIPD v2 if there is a `mode`.
 fn encrypt_with_sequoia(content: &[u8], cipher: SymmetricAlgorithm, mode: Option<AEADAlgorithm>) -> Vec<u8> {
     let mut message = Vec::new();
-    let mut encryptor = Encryptor::with_passwords(Message::new(&mut message), Some("secret")).symmetric_algo(cipher);
-    if let Some(mode) = mode {
-        encryptor = encryptor.aead_algo(mode);
-    }
+    let encryptor = support::signing::encryptor(Message::new(&mut message), cipher, mode);
     let mut writer = LiteralWriter::new(encryptor.build().unwrap()).build().unwrap();
     std::io::Write::write_all(&mut writer, content).unwrap();
     writer.finalize().unwrap();
@@ -322,7 +319,7 @@ fn sed_messages_are_inconclusive_and_damage_in_them_fails() {
     let mut damaged = good.clone();
     let at = damaged.len() - 6;
     damaged[at] ^= 1;
-    let options = ["--rfc2440", "--symmetric", "--s2k-count", "1024", "--cipher-algo", "CAST5"];
+    let options = ["--rfc2440", "--symmetric", "--s2k-count", "1048576", "--cipher-algo", "CAST5"];
     for (content, allowed_verdict) in [(&tar, Verdict::Pass), (&good, Verdict::Pass), (&damaged, Verdict::Fail)] {
         let message = gpg.on(content, &options);
         for (allow_unauthenticated, expected) in [(false, Verdict::Inconclusive), (true, allowed_verdict)] {
@@ -343,7 +340,7 @@ fn reads_sed_messages_of_gpg_with_every_cipher() {
     let Some(gpg) = Gpg::start() else { return };
     let plain = noise(5_000);
     for cipher in ["IDEA", "3DES", "CAST5", "BLOWFISH", "AES", "AES256", "TWOFISH", "CAMELLIA128", "CAMELLIA256"] {
-        let options = ["--rfc2440", "--symmetric", "--s2k-count", "1024", "--cipher-algo", cipher];
+        let options = ["--rfc2440", "--symmetric", "--s2k-count", "1048576", "--cipher-algo", cipher];
         let message = gpg.on(&plain, &options);
         let read = read_unauthenticated(&message, &secret());
         assert_complete(&read, &plain, cipher);

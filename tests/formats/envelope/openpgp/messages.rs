@@ -254,7 +254,7 @@ fn flipped_bits_are_always_detected() {
     let message = &gpg.messages["s2k-simple"];
     let limits = Limits::default();
     for at in 0..message.len() {
-        for bit in 0..8 {
+        for bit in by_tier(at % 8..=at % 8, 0..=7) {
             let mut damaged = message.clone();
             damaged[at] ^= 1 << bit;
             let read = read_from(MemorySource::new(damaged), &mut secret(), &limits);
@@ -509,7 +509,7 @@ fn reads_gpg_messages_of_every_size_cipher_and_compression() {
         "CAMELLIA256",
     ] {
         for armor in [&[][..], &["--armor"]] {
-            let arguments = [&["--symmetric", "--s2k-count", "1024", "--cipher-algo", cipher], armor].concat();
+            let arguments = [&["--symmetric", "--s2k-count", "1048576", "--cipher-algo", cipher], armor].concat();
             let read = read(&gpg.on(&plain, &arguments), &secret());
             assert_complete(&read, &plain, cipher);
             assert_eq!(read.report.integrity, Integrity::Verified);

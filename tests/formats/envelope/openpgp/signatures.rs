@@ -11,6 +11,7 @@ use sequoia_openpgp::{Cert, Packet};
 use support::openpgp::{
     Gpg, ReadResult, assert_complete, bytes, corpora, known, noise, read, read_with_policy, secret,
 };
+use support::sampled;
 use support::signing::{cert, days_ago, generate, message, public, signing_key};
 use veritar_core::code::Severity;
 use veritar_core::{KnownSecrets, Limits};
@@ -180,7 +181,7 @@ fn v6_signatures_are_verified() {
     let plain = noise(2_000);
     let signed = message(&plain, &alice, false, |signer| signer);
     assert_eq!(signatures(&read_verifying(&signed, &secret(), &[public(&alice)])), [GOOD]);
-    for suite in [CipherSuite::RSA2k, CipherSuite::P256] {
+    for suite in sampled(2, [CipherSuite::P256, CipherSuite::RSA2k]) {
         let bob = generate(cert("Bob").set_cipher_suite(suite));
         let signed = message(&plain, &bob, true, |signer| signer);
         assert_eq!(signatures(&read_verifying(&signed, &secret(), &[public(&bob)])), [GOOD], "{suite:?}");

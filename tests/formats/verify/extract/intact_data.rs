@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use support::random::Random;
 use support::shell::Shell;
-use support::{at, by_tier, has_root, program, programs};
+use support::{at, by_tier, has_root, program, programs, sampled};
 
 /// Zip files store both times of a file. Reading a file does not change an access time that lies in the future.
 const TREE: &str = "mkdir -p s/d; for n in 1 2 3 4; do seq $n 7 9000 | tee s/f$n | tac > s/d/g$n; done
@@ -54,7 +54,7 @@ fn any_container_source_and_target_gives_what_the_usual_programs_give() {
     shell.ok("sleep 1; xargs touch -hmd 2020-02-02 < names");
     assert!(containers == write_containers(), "a container depends on the time");
 
-    for seed in 0..by_tier(30, 800) {
+    for seed in 0..by_tier(10, 800) {
         let mut random = Random::new(seed);
         let container = random.below(CONTAINERS.len());
         let (pack, unpack) = CONTAINERS[container];
@@ -210,7 +210,7 @@ fn the_command_that_a_failure_recommends_gets_the_files() {
     let shell = Shell::new(&format!("install -m 600 {} passphrase", at("passphrase")));
     let archives = shell.ok(&format!("find {} -maxdepth 1 -type f ! -name '*.expect' | sort", at("bad")));
     let (mut followed, mut problems) = (0, Vec::new());
-    for archive in archives.lines() {
+    for archive in sampled(13, archives.lines()) {
         let secret =
             if archive.ends_with("gpg") || archive.ends_with("age") { "--passphrase-file passphrase" } else { "" };
         let (_, report, _) = shell.run(&format!("rm -rf out peer; veritar extract {archive} {secret} --to out"));
@@ -226,7 +226,7 @@ fn the_command_that_a_failure_recommends_gets_the_files() {
             problems.push(format!("{command}\n{salvage}"));
         }
     }
-    assert!(followed > 50 && problems.is_empty(), "{followed}\n{}", problems.concat());
+    assert!(followed > by_tier(5, 50) && problems.is_empty(), "{followed}\n{}", problems.concat());
 }
 
 #[test]

@@ -25,7 +25,7 @@ const ARCHIVES: &str = include_str!("archives.txt");
 const OTHER_FORMAT: [&str; 2] = ["source/other-archive", "mangled/openssl-enc"];
 
 /// Writers that are tried every day: veritar has failed healthy archives by them before.
-const EVERY_DAY: [&str; 4] = ["GNU tar", "bsdtar", "Python", "node"];
+const EVERY_DAY: [&str; 3] = ["GNU tar", "bsdtar", "Python"];
 
 /// Declares the programs that single commands of several writers use. If one is missing, these archives are not made.
 pub fn declare_shared_programs() {

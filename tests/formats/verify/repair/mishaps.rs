@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 use support::launch::veritar;
 use support::random::Random;
-use support::{at, program, programs, root};
+use support::{at, program, programs, root, sampled};
 use veritar_testkit::mangled::crlf;
 use veritar_testkit::tarball::Tarball;
 
@@ -121,12 +121,15 @@ fn stale_par2_files_roll_nothing_back() {
     let folder = folder(&yesterday.clone().end());
     folder.write("today", &yesterday.file("appended", &noise("appended", 3000)).end());
     let gpg = format!("{GPG} -c");
-    for (writer, today, expected) in [
-        ("gzip", "gzip < today", (0, "intact")),
-        ("cat", "cat today", (0, "intact")),
-        ("gzip", "gzip < today | head -c -1000", (1, "salvaged")),
-        (&gpg, &format!("cat yesterday; {gpg} < today"), (1, "salvaged")),
-    ] {
+    for (writer, today, expected) in sampled(
+        2,
+        [
+            ("gzip", "gzip < today", (0, "intact")),
+            ("cat", "cat today", (0, "intact")),
+            ("gzip", "gzip < today | head -c -1000", (1, "salvaged")),
+            (&gpg, &format!("cat yesterday; {gpg} < today"), (1, "salvaged")),
+        ],
+    ) {
         folder.shell(&format!("rm -f *.par2; {writer} < tar > old; cp old yesterday; par2 create -q -s512 -c40 old"));
         folder.shell(&format!("({today}) > old"));
         let result = repair(&folder, "");

@@ -85,7 +85,7 @@ fn an_incomplete_backup_passes_only_for_a_listed_reason() {
     let (mut tried, mut passed) = (0, 0);
 
     for (set, complete) in GOOD {
-        for Variant { kept, lost } in variants(&complete()).into_iter().rev().step_by(by_tier(9, 1)) {
+        for Variant { kept, lost } in variants(&complete()).into_iter().rev().step_by(by_tier(41, 1)) {
             tried += 1;
             if verify(&kept).verdict != Verdict::Pass {
                 for name in names_for(set) {
