@@ -1,4 +1,4 @@
-# Runs each stage of .ci/run as a job of its own.
+# Runs each stage of .ci/run as a job of its own. A job fails if its stage could not run.
 name: Stages
 on:
   workflow_call:
@@ -20,8 +20,9 @@ jobs:
           persist-credentials: false
       - id: list
         shell: bash
+        # `corpora` gets no job, because its files are not in the repository.
         run: |
-          stages=$(.ci/run --list ${SELECTION:+"$SELECTION"} | jq --raw-input . | jq --slurp --compact-output .)
+          stages=$(.ci/run --list ${SELECTION:+"$SELECTION"} | jq --raw-input . | jq --slurp --compact-output '. - ["corpora"]')
           echo "stages=$stages" >> "$GITHUB_OUTPUT"
         env:
           SELECTION: ${{ inputs.selection }}
@@ -56,9 +57,11 @@ jobs:
           persist-credentials: false
           # These stages build earlier commits.
           fetch-depth: ${{ !startsWith(matrix.stage, 'nightly:released') && '1' || '0' }}
+      # The tests install zstd, and a cache that is saved with it is only found with it.
+      - run: apt-get update -qq && apt-get install -y -qq zstd
       - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
-        # The stages that build nothing end first, and would store an empty cache.
-        if: matrix.stage != 'format' && matrix.stage != 'corpora'
+        # This stage builds nothing, so it ends first and would store an empty cache.
+        if: matrix.stage != 'format'
         with:
           key: ${{ env.BUILD }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*') }}
           path: |
@@ -73,6 +76,14 @@ jobs:
           key: corpus-${{ matrix.stage }}-${{ github.run_id }}
           restore-keys: corpus-${{ matrix.stage }}-
           path: fuzz/corpus
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+        if: startsWith(matrix.stage, 'nightly:servers') || matrix.stage == 'nightly:kubernetes'
+        with:
+          init-shell: none
+      # Rehearsals without root need user namespaces, which Ubuntu restricts on the runner.
+      - run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e $setting ] || echo 0 > $setting
       - run: rustup component add rustfmt clippy
       - run: .ci/run "$STAGE"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
