@@ -155,7 +155,7 @@ fn a_collapsed_size_is_not_forgotten() {
     shell.ok(&format!(
         "{JOB} rm site/crm.sql; for day in $(seq 0 75); do [ $day != 5 ] || rm site/data; pack $day b/site-$(on $day).tgz; done"
     ));
-    for _ in 0..3 {
+    for _ in 0..by_tier(2, 3) {
         assert_eq!(audit(&shell, 75, "b --results r"), (1, vec![vec!["audit/newest-shrunk".to_owned()]]));
         shell.ok("ls b/* | head -n -1 | xargs rm -f");
     }

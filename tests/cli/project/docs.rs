@@ -17,7 +17,7 @@
 //! In output, `…` stands for anything within a line, or alone for any lines. Times and long hexadecimal numbers may
 //! differ.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -297,7 +297,9 @@ fn all_options_in_the_pages_exist() {
     }
     assert!(commands.len() > 100, "only {} commands found", commands.len());
     let mut problems = String::new();
-    for (arguments, page) in commands {
+    // Many pages show the same command.
+    let distinct = BTreeMap::from_iter(commands);
+    for (arguments, page) in distinct {
         // Everything before --help is checked, and nothing runs. What follows `--` belongs to another program.
         let own = arguments.split(|word| word == "--").next().unwrap();
         let output = veritar().args(own).arg("--help").output().unwrap();

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use support::engine::Engine;
 use support::launch::{tool, veritar_path, wrapper};
-use support::{Need, corpus, is_nightly, options, program, root, secrets, skip, with_programs};
+use support::{Need, by_tier, corpus, is_nightly, options, program, root, secrets, skip, with_programs};
 use veritar_core::code::Severity;
 use veritar_core::{KnownSecrets, Secret};
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
@@ -64,6 +64,7 @@ fn shell(folder: &Path, script: &str) -> Command {
     // Other writers keep the environment, because they need the locale and their own installations.
     let mut command = if script.contains("$veritar") { wrapper("sh") } else { tool("sh") };
     command.args(["-c", script, "sh"]).current_dir(folder).stdin(Stdio::null());
+    let gpg = format!("{gpg} {}", by_tier("--s2k-count 1048576", ""));
     command.env("GNUPGHOME", home).env("gpg", gpg).env("veritar", veritar_path());
     command
 }
