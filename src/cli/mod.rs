@@ -30,7 +30,7 @@ use veritar_io::STORE_WARNINGS;
 use args::config::{Config, TypedArgs};
 use args::help::with_command_groups;
 use args::typing_errors;
-use command_line::{Args, Command};
+use command_line::{Args, Command, CompleteArgs};
 use commands::{
     audit, backup, cat, completions, config, diff, explain, extract, find, job, list, man, prune, rehearse, repair,
     restore, restore_script, rules, schema, series, show, status, unlock_swarm, verify,
@@ -89,7 +89,7 @@ fn with_settings(typed: TypedArgs<Args>) -> Result<Args, CliError> {
 
 /// Returns the definition of all commands and options, from which the manual pages are generated.
 pub fn command() -> clap::Command {
-    let mut command = with_command_groups(Args::command()).disable_help_subcommand(true);
+    let mut command = with_command_groups(CompleteArgs::command()).disable_help_subcommand(true);
     command.build();
     command
 }
@@ -128,7 +128,7 @@ fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
         Command::Explain(args) => explain::run(&args),
         Command::Config(args) => config::run(&args.command, config),
         Command::Schema(args) => schema::run(&args),
-        Command::Completions(args) => completions::run(&args, Args::command()),
+        Command::Completions(args) => completions::run(&args, CompleteArgs::command()),
         Command::Man(args) => man::run(&args, &command()),
     }
 }

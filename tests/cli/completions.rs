@@ -130,3 +130,10 @@ fn zsh_completes() {
 fn fish_completes() {
     check("fish", "fish --no-config", "source ../_veritar");
 }
+
+#[test]
+fn help_completes_the_names_of_subcommands() {
+    let script = r#"source <(veritar completions bash); COMP_WORDS=(veritar help rules in) COMP_CWORD=3
+        _veritar veritar in rules; echo "${COMPREPLY[@]}""#;
+    assert_eq!(support::shell::Shell::new("").ok(script), "init\n");
+}

@@ -99,10 +99,7 @@ fn commands_page_is_up_to_date() {
     let commands = with_subcommands(&veritar);
     let arguments = |command: &Command| -> Vec<Arg> {
         let all = command.get_arguments().filter(|argument| !argument.is_hide_set());
-        let mut listed: Vec<Arg> =
-            all.filter(|argument| !matches!(argument.get_id().as_str(), "help" | "version")).cloned().collect();
-        listed.sort_by_key(Arg::is_global_set);
-        listed
+        all.filter(|argument| !matches!(argument.get_id().as_str(), "help" | "version")).cloned().collect()
     };
     let common_items = common_items(commands.iter().flat_map(|command| arguments(command)));
     let is_common =

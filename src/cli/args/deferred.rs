@@ -5,12 +5,15 @@ use std::ops::Deref;
 use clap::builder::Resettable;
 use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 
-/// The options of one command. Code that looks at the options of all commands must call [`Command::build`] first.
+/// The options of one command. Without `IS_LAZY`, they are defined at once, for code that looks at all commands.
 #[derive(Debug)]
-pub(crate) struct Deferred<T>(pub(crate) Box<T>);
+pub(crate) struct Deferred<T, const IS_LAZY: bool>(pub(crate) Box<T>);
 
-impl<T: Args> Args for Deferred<T> {
+impl<T: Args, const IS_LAZY: bool> Args for Deferred<T, IS_LAZY> {
     fn augment_args(command: Command) -> Command {
+        if !IS_LAZY {
+            return T::augment_args(command);
+        }
         command.defer(|command| {
             // With clap's own attribute `defer`, the doc comment of a struct would replace that of the command.
             let about = command.get_about().cloned().unwrap_or_default();
@@ -24,7 +27,7 @@ impl<T: Args> Args for Deferred<T> {
     }
 }
 
-impl<T: FromArgMatches> FromArgMatches for Deferred<T> {
+impl<T: FromArgMatches, const IS_LAZY: bool> FromArgMatches for Deferred<T, IS_LAZY> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         Box::from_arg_matches(matches).map(Self)
     }
@@ -38,7 +41,7 @@ impl<T: FromArgMatches> FromArgMatches for Deferred<T> {
     }
 }
 
-impl<T> Deref for Deferred<T> {
+impl<T, const IS_LAZY: bool> Deref for Deferred<T, IS_LAZY> {
     type Target = T;
 
     fn deref(&self) -> &T {

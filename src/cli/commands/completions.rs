@@ -38,9 +38,8 @@ pub(crate) fn run(args: &Completions, veritar: Command) -> Result<Exit, CliError
     Ok(Exit::Pass)
 }
 
-fn script(mut veritar: Command, shell: Shell) -> String {
+fn script(veritar: Command, shell: Shell) -> String {
     let commands: Vec<String> = veritar.get_subcommands().map(|command| command.get_name().to_owned()).collect();
-    veritar.build();
     let mut command = with_values(veritar, shell, &commands);
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut command, "veritar", &mut script);
@@ -108,10 +107,6 @@ fn without_hidden(command: Command) -> Command {
     }
     Command::new(command.get_name().to_owned())
         .about(command.get_about().cloned().unwrap_or_default())
-        .bin_name(command.get_bin_name().unwrap_or_default().to_owned())
-        // The built command already has its help.
-        .disable_help_flag(true)
-        .disable_help_subcommand(true)
         .args(command.get_arguments())
         .subcommands(command.get_subcommands().filter(|command| !command.is_hide_set()))
 }
