@@ -144,7 +144,10 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     // `backup/swarm/downtime.rs` runs in two processes, which exchange JSON on pipes.
     ("std::process", &["cli/", "main.rs", "backup/run", "backup/swarm/downtime.rs", "rehearse/", "audit/results/"]),
     ("process::abort", &[]),
-    ("std::env", &["cli/", "main.rs", "backup/run", "rehearse/sandbox.rs", "io/source/object/"]),
+    (
+        "std::env",
+        &["cli/", "main.rs", "backup/level/source_tree.rs", "backup/run", "rehearse/sandbox.rs", "io/source/object/"],
+    ),
     ("println!", &["cli/"]),
     ("print!(", &["cli/"]),
     ("stdout()", &["cli/", "backup/swarm/downtime.rs"]),

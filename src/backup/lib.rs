@@ -162,7 +162,9 @@ pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming, UcpHistory, UcpHistoryEnt
 pub use encrypt::{CertificateError, EncryptError};
 pub use jobs::join_job;
 pub use kubernetes::VolumeSource;
-pub use level::{EarlierBackups, IncrementalMode, LevelEvidence, SnapshotChange, SourceTree, record_level};
+pub use level::{
+    EarlierBackups, IncrementalMode, LevelEvidence, MissingFiles, SnapshotChange, SourceTree, record_level,
+};
 pub use product::{Inspection, ProductFormat, ProductReport};
 pub use publish::{
     ArchiveCondition, ArchiveWriter, Inventory, JobSelection, KeepReason, PendingArchive, PublishedArchive,

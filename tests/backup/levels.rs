@@ -82,14 +82,19 @@ const EITHER_LEVEL: &str = r#"test -e stamp && since="--newer ./stamp"; tar -c $
 
 #[test]
 fn an_increment_with_nearly_all_old_files_keeps_its_full_backup() {
-    let site = old_site();
-    site.ok("touch -d '80 days ago' app/page{7..30} app/dumps/old; sleep 0.02");
-    let night = format!("night -- sh -c '{EITHER_LEVEL}'");
-    run(&site, &format!("{night}; sleep 0.02; chmod u+w app/env app/page*; touch app/dumps/new; {night}"));
-    assert_steps_restore_the_source(&site);
+    // veritar cannot tell which directory the last one is, so no deletion is proved there.
+    for (directory, archives_at_end) in [("\"my site\"", 1), ("\"$SOURCE\"", 1), ("my*", 3)] {
+        let site = Shell::new(
+            "mkdir -p b 'my site'/{a,c}; cd my*; seq 9 | tee a/{1..30} c/old; touch -d '80 days ago' */*; sleep 0.02",
+        );
+        let tar = format!("tar -C {directory} -c $(test ! -e stamp || echo --newer ./stamp) .; touch stamp");
+        let back_up = format!("sleep 0.02; SOURCE='my site' back_up -- sh -c '{tar}'; sleep 0.02");
+        run(&site, &format!("{back_up}; chmod -R u+w my*/a; seq 5 > 'my site/c/new'; {back_up}"));
+        run(&site, "mkdir out; for archive in $(archives); do tar -xf $archive -C out; done; diff -r out my*");
 
-    run(&site, &format!("rm stamp app/dumps/old; {night}"));
-    assert_eq!(run(&site, "archives").lines().count(), 1);
+        run(&site, &format!("rm stamp my*/c/old; {back_up}"));
+        assert_eq!(run(&site, "archives").lines().count(), archives_at_end, "{directory}");
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_history::document::{ChainPosition, Receipt};
 use veritar_history::{DatedSample, PathSample, is_much_smaller};
 
-use super::{EarlierBackups, LevelEvidence, SourceTree};
+use super::{EarlierBackups, IncrementalMode, LevelEvidence, MissingFiles};
 
 /// The date for an increment is at most this long before its full backup.
 const MAX_OVERLAP: SignedDuration = SignedDuration::from_hours(48);
@@ -31,7 +31,8 @@ pub(super) struct Content<'a> {
     earlier: EarlierBackups<'a>,
     /// See [`LevelEvidence::cutoff`].
     cutoff: Option<Timestamp>,
-    source: &'a SourceTree,
+    missing_files: &'a dyn Fn(&PathSample, &PathSample) -> MissingFiles,
+    uses_newer: bool,
     previous: Option<Sampled<'a>>,
     last_full: Option<Sampled<'a>>,
     /// Whether the series has an archive with more than twice the data.
@@ -48,7 +49,8 @@ impl<'a> Content<'a> {
             own,
             earlier: *earlier,
             cutoff: evidence.cutoff,
-            source: evidence.source,
+            missing_files: evidence.missing_files,
+            uses_newer: matches!(evidence.mode, Some(IncrementalMode::Newer(_))),
             previous: earlier.of_job.last().map(sampled),
             last_full: earlier.of_job.iter().rfind(|receipt| !receipt.may_be_incremental()).map(sampled),
             has_larger_archive: sizes.any(|size| is_much_smaller(evidence.content_bytes, size)),
@@ -73,7 +75,7 @@ impl<'a> Content<'a> {
         let chain = self.earlier.of_job.iter().rev().take_while(|receipt| receipt.may_be_incremental());
         let increments: Vec<Sampled<'_>> = chain.map(|receipt| Sampled::load(receipt, &self.earlier)).collect();
         let files: Vec<DatedSample<'_>> = increments.iter().filter_map(Sampled::files).collect();
-        if files.iter().chain([&full]).any(|earlier| self.has_left_out_file_of(*earlier)) {
+        if files.iter().chain([&full]).any(|earlier| self.may_have_left_out_files_of(*earlier)) {
             return false;
         }
         // Files that were written while a disk was not mounted are hidden once its old files are back.
@@ -124,7 +126,7 @@ impl<'a> Content<'a> {
 
         let repeats = |files: DatedSample<'_>| {
             let lacks_only_a_few = full.is_some_and(|full| self.own.repeats_apart_from_deletions(files, full.time));
-            self.own.repeats(files) || (lacks_only_a_few && !self.has_left_out_file_of(files))
+            self.own.repeats(files) || (lacks_only_a_few && !self.may_have_left_out_files_of(files))
         };
         let skips_predecessor = previous.receipt.looks_incremental() && previous.files().is_some_and(repeats);
         let builds_on = if skips_predecessor {
@@ -135,8 +137,12 @@ impl<'a> Content<'a> {
         Some(ChainPosition { is_incremental: true, builds_on, skips_predecessor, ..ChainPosition::default() })
     }
 
-    fn has_left_out_file_of(&self, earlier: DatedSample<'_>) -> bool {
-        self.source.has_left_out_file(self.own.sample, earlier.sample)
+    fn may_have_left_out_files_of(&self, earlier: DatedSample<'_>) -> bool {
+        match (self.missing_files)(self.own.sample, earlier.sample) {
+            MissingFiles::Deleted => false,
+            MissingFiles::Unexplained => self.uses_newer,
+            MissingFiles::LeftOut => true,
+        }
     }
 
     fn last_full_files(&self) -> Option<DatedSample<'_>> {

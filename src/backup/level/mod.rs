@@ -12,12 +12,12 @@ mod source_tree;
 
 pub(crate) use command_line::CommandLine;
 pub use command_line::IncrementalMode;
-pub use source_tree::SourceTree;
+pub use source_tree::{MissingFiles, SourceTree};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code;
 use veritar_history::document::{ChainPosition, Receipt};
-use veritar_history::{ChainLink, DatedSample, Facts, InnerSnapshotArchive, SnapshotArchive};
+use veritar_history::{ChainLink, DatedSample, Facts, InnerSnapshotArchive, PathSample, SnapshotArchive};
 
 use content::Content;
 
@@ -37,7 +37,7 @@ pub struct SnapshotChange {
 }
 
 /// The evidence from one run that decides whether its archive is full or incremental.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct LevelEvidence<'a> {
     /// The incremental mode in the options of the command, if it has one.
     pub mode: Option<&'a IncrementalMode>,
@@ -47,8 +47,8 @@ pub struct LevelEvidence<'a> {
     pub period: Option<(Timestamp, Timestamp)>,
     /// The date that tar has certainly got with `--newer`, if it is known.
     pub cutoff: Option<Timestamp>,
-    /// The files that the command may have read on this machine.
-    pub source: &'a SourceTree,
+    /// Says why the first archive lacks files of the second one.
+    pub missing_files: &'a dyn Fn(&PathSample, &PathSample) -> MissingFiles,
     /// The facts about the archive.
     pub facts: &'a Facts,
     /// The files of the archive, if the command has written it as a tar.

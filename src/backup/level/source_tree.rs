@@ -17,27 +17,59 @@ pub struct SourceTree {
     roots: BTreeSet<PathBuf>,
 }
 
+/// The reason why an archive lacks files of an earlier one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MissingFiles {
+    /// They are all gone from the source.
+    Deleted,
+    /// The directory of a missing file was not found on this machine.
+    Unexplained,
+    /// A missing file still exists unchanged.
+    LeftOut,
+}
+
 impl SourceTree {
-    /// Takes each word of a command that names a directory, because it may be meant for `cd` or for `tar -C`.
+    /// Takes each word and quoted text that names a directory, because it may be meant for `cd` or for `tar -C`.
     pub(super) fn of_words<'a>(words: impl Iterator<Item = &'a str>) -> Self {
-        let values = words.map(|word| word.split_once('=').map_or(word.trim_start_matches("-C"), |(_, value)| value));
-        Self { roots: values.chain(["/", "."]).map(PathBuf::from).filter(|path| path.is_dir()).collect() }
+        let texts = words.flat_map(|word| word.split(['"', '\'']));
+        let values = texts.map(|text| text.split_once('=').map_or(text.trim_start_matches("-C"), |(_, value)| value));
+        Self { roots: values.chain(["/", "."]).filter_map(expanded).filter(|path| path.is_dir()).collect() }
     }
 
-    /// Whether a file of the `earlier` archive is missing from the `newest` one, but still exists unchanged.
-    pub(super) fn has_left_out_file(&self, newest: &PathSample, earlier: &PathSample) -> bool {
-        for directory in newest.directories_with_missing_files(earlier) {
+    /// Looks for the files of the `earlier` archive that the `newest` one lacks.
+    pub(crate) fn missing_files(&self, newest: &PathSample, earlier: &PathSample) -> MissingFiles {
+        let mut reason = MissingFiles::Deleted;
+        for (directory, modified) in newest.directories_with_missing_files(earlier) {
             let directory = Path::new(OsStr::from_bytes(directory));
-            let listings = self.roots.iter().filter_map(|root| std::fs::read_dir(root.join(directory)).ok());
-            for file in listings.flat_map(|listing| listing.map_while(Result::ok)) {
-                let member = directory.join(file.file_name());
-                if let Some(modified) = newest.time_of_missing_file(earlier, member.as_os_str().as_bytes())
-                    && file.metadata().is_ok_and(|metadata| metadata.mtime() == modified)
-                {
-                    return true;
+            let mut is_found = false;
+            for place in self.roots.iter().map(|root| root.join(directory)) {
+                let Ok(listing) = std::fs::read_dir(&place) else { continue };
+                is_found |= has_time(&place, Some(modified));
+                for file in listing.map_while(Result::ok) {
+                    let member = directory.join(file.file_name()).into_os_string();
+                    if has_time(&file.path(), newest.time_of_missing_file(earlier, member.as_bytes())) {
+                        return MissingFiles::LeftOut;
+                    }
+                    // The directory may have changed since tar has read it.
+                    is_found = is_found || has_time(&file.path(), newest.time_of(member.as_bytes()));
                 }
             }
+            if !is_found {
+                reason = MissingFiles::Unexplained;
+            }
         }
-        false
+        reason
     }
+}
+
+/// Replaces an environment variable at the start of a path.
+fn expanded(path: &str) -> Option<PathBuf> {
+    let Some(rest) = path.strip_prefix('$') else { return Some(path.into()) };
+    let (name, below) = rest.split_once('/').unwrap_or((rest, ""));
+    let value = std::env::var_os(name.trim_matches(['{', '}']))?;
+    Some(Path::new(&value).join(below))
+}
+
+fn has_time(path: &Path, modified: Option<i64>) -> bool {
+    modified.is_some_and(|time| path.symlink_metadata().is_ok_and(|metadata| metadata.mtime() == time))
 }

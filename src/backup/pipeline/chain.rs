@@ -95,7 +95,7 @@ impl ChainWatch {
             snapshot: snapshot.as_ref(),
             period: self.newer_than.map(|start| (start, receipt.created)),
             cutoff: self.cutoff,
-            source: &self.source,
+            missing_files: &|newest, earlier| self.source.missing_files(newest, earlier),
             facts: &verified.facts,
             has_own_directories: !is_packed && verified.inventory.directories > 0,
             follows_failed_run: self.follows_failed_run,

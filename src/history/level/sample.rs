@@ -117,17 +117,25 @@ impl PathSample {
         }
     }
 
-    /// Returns the directories of this archive in which files of an `earlier` one are missing.
-    pub fn directories_with_missing_files(&self, earlier: &Self) -> BTreeSet<&[u8]> {
+    /// Returns the directories of this archive in which files of an `earlier` one are missing, each with its time.
+    pub fn directories_with_missing_files(&self, earlier: &Self) -> BTreeSet<(&[u8], i64)> {
         let missing = earlier.paths().filter(|file| self.lacks(*file));
-        missing.filter_map(|file| self.directories.get(&file.directory)).map(|directory| &*directory.path).collect()
+        let directories = missing.filter_map(|file| self.directories.get(&file.directory));
+        directories.map(|directory| (&*directory.path, directory.modified)).collect()
+    }
+
+    /// Returns the modification time of the file at `path`, if it is in the sample.
+    pub fn time_of(&self, path: &[u8]) -> Option<i64> {
+        self.file_at(path).map(SampledPath::modified)
     }
 
     /// Returns the modification time of the file at `path` in an `earlier` archive, if this one lacks that file.
     pub fn time_of_missing_file(&self, earlier: &Self, path: &[u8]) -> Option<i64> {
-        let position = earlier.position_of(hash_of(&normalized(path))).ok()?;
-        let file = earlier.paths().nth(position)?;
-        self.lacks(file).then(|| file.modified())
+        earlier.file_at(path).filter(|file| self.lacks(*file)).map(SampledPath::modified)
+    }
+
+    fn file_at(&self, path: &[u8]) -> Option<SampledPath> {
+        self.paths().nth(self.position_of(hash_of(&normalized(path))).ok()?)
     }
 
     /// Returns when the directory of an earlier archive's `file` was last modified, if this archive has it.

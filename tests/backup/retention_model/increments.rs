@@ -4,7 +4,7 @@
 //! give exactly the files that the source had.
 
 use support::by_tier;
-use veritar_backup::{IncrementalMode, LevelEvidence, Retention, SnapshotChange, SourceTree};
+use veritar_backup::{IncrementalMode, LevelEvidence, MissingFiles, Retention, SnapshotChange};
 use veritar_history::document::{PathPresence, Scope};
 use veritar_history::{ChainLink, Facts, InnerSnapshotArchive, ItemChoices, SnapshotArchive};
 
@@ -58,7 +58,7 @@ impl Site {
             snapshot: (self.visibility == Visibility::SnapshotFile && self.notices_failures).then_some(&change),
             period: None,
             cutoff: None,
-            source: &SourceTree::default(),
+            missing_files: &|_, _| MissingFiles::Deleted,
             facts: &facts,
             files: None,
             content_bytes: 0,

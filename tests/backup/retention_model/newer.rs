@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use support::by_tier;
-use veritar_backup::{IncrementalMode, LevelEvidence, Retention, SourceTree};
+use veritar_backup::{IncrementalMode, LevelEvidence, MissingFiles, Retention};
 use veritar_history::document::{PathPresence, Scope};
 use veritar_history::{DatedSample, Facts, ItemChoices, PathSample};
 
@@ -78,7 +78,7 @@ impl Site {
             snapshot: None,
             period: None,
             cutoff: None,
-            source: &SourceTree::default(),
+            missing_files: &|_, _| MissingFiles::Deleted,
             facts: &Facts::default(),
             files: (self.spelling != Spelling::Hidden)
                 .then_some(DatedSample { sample: &sample, time: self.now as i64 }),
