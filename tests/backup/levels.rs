@@ -83,7 +83,7 @@ const EITHER_LEVEL: &str = r#"test -e stamp && since="--newer ./stamp"; tar -c $
 #[test]
 fn an_increment_with_nearly_all_old_files_keeps_its_full_backup() {
     // veritar cannot tell which directory the last one is, so no deletion is proved there.
-    for (directory, archives_at_end) in [("\"my site\"", 1), ("\"$SOURCE\"", 1), ("my*", 3)] {
+    for (directory, keeps_old_chain) in [("\"my site\"", false), ("\"$SOURCE\"", false), ("my*", true)] {
         let site = Shell::new(
             "mkdir -p b 'my site'/{a,c}; cd my*; seq 9 | tee a/{1..30} c/old; touch -d '80 days ago' */*; sleep 0.02",
         );
@@ -93,7 +93,7 @@ fn an_increment_with_nearly_all_old_files_keeps_its_full_backup() {
         run(&site, "mkdir out; for archive in $(archives); do tar -xf $archive -C out; done; diff -r out my*");
 
         run(&site, &format!("rm stamp my*/c/old; {back_up}"));
-        assert_eq!(run(&site, "archives").lines().count(), archives_at_end, "{directory}");
+        assert_eq!(run(&site, "cat $(archives) | tar -ti").contains("c/old"), keeps_old_chain, "{directory}");
     }
 }
 

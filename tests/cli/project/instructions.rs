@@ -9,13 +9,13 @@ use veritar_testkit::gzip;
 use veritar_testkit::tarball::Tarball;
 
 /// The recorded cost of verifying an archive with one small file.
-const START: u64 = 97_000_000;
+const START: u64 = 24_000_000;
 /// The recorded cost of each further small file.
-const PER_FILE: u64 = 236_000;
+const PER_FILE: u64 = 174_000;
 /// The recorded cost of each further small gzip file.
-const PER_GZIP_FILE: u64 = 355_000;
+const PER_GZIP_FILE: u64 = 225_000;
 /// The recorded cost of each further row in an SQL dump.
-const PER_ROW: u64 = 4_950;
+const PER_ROW: u64 = 5_200;
 
 /// A count may differ from the recorded one by this many percent.
 const TOLERANCE_PERCENT: u64 = 10;
