@@ -83,8 +83,11 @@ fn backups_are_published_in_a_store() {
     std::fs::write(&data, b"damaged").unwrap();
     let (code, out, error) = back_up("three", &[]);
     assert_eq!(code, 1, "{out}{error}");
+    // The refused run has left its report if it ended after the other one.
+    let mut left = names();
+    left.retain(|name| !name.starts_with(".veritar-refused-"));
     assert_eq!(
-        names(),
+        left,
         [
             "race.tar.gpg",
             "race.tar.gpg.manifest.json",
